@@ -16,6 +16,7 @@ mod rows;
 pub mod store;
 
 pub use descriptor::*;
+pub(crate) use feature::PREPARED_SERIALIZABLE;
 pub use feature::{FEATURES, Feature, Requirements};
 pub use overlay::{Change, TxnCatalog};
 pub(crate) use partitions::within;

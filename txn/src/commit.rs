@@ -14,6 +14,7 @@
 //! Waits cannot form a ring: step 1 waits in key order for commits that have not begun step 3 or will
 //! end; step 4 waits only for commits with a smaller timestamp; row locks are not waited for here.
 
+use crate::reserved::span_of;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
 use crate::planted::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Access, Error, Key, Result, Transaction, TxnDb, across, key, unlogged};
+use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, key, unlogged};
 
 /// Bytes of a write buffer that commits in one proposal: half of what a raft entry may have.
 const MAX_ONE_ROUND: usize = cluster::limits::MAX_BATCH_BYTES / 2;
@@ -58,6 +59,7 @@ pub(crate) struct Work {
     spans: Vec<RequiredSpan>,
     /// Above READ COMMITTED no written key may have a version above it.
     snapshot: Option<Ts>,
+    isolation: Isolation,
 }
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
@@ -102,6 +104,9 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
         return Ok(done);
     }
     let ts = stamp(db, &slot, &work.keys)?;
+    if work.isolation == Isolation::Serializable {
+        db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
+    }
     let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
     let ts = if planted.has(Bug::TimestampMoves) { stamp(db, &slot, &work.keys)? } else { ts };
@@ -135,6 +140,7 @@ impl Work {
             required: Vec::new(),
             spans: std::mem::take(&mut txn.required_spans),
             snapshot: keeps_snapshot.then(|| txn.statement_ts()),
+            isolation: txn.options.isolation,
         };
         for (key, mut versions) in writes {
             work.keys.push(key);

@@ -1,5 +1,6 @@
 //! The transactions of one node.
 
+use crate::reserved::ReservedReads;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -41,6 +42,7 @@ pub struct TxnDb {
     pub(crate) gc: Mutex<History>,
     next_txn: AtomicU64,
     pub(crate) resolver: Resolver,
+    pub(crate) reserved: ReservedReads,
 }
 
 impl TxnDb {
@@ -50,8 +52,8 @@ impl TxnDb {
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
         let (pins, gc, next_txn) = (Pins::default(), Mutex::default(), AtomicU64::new(1));
-        let resolver = Resolver::default();
-        let db = Arc::new(TxnDb { backend, participant, limits, pins, gc, next_txn, resolver });
+        let (resolver, reserved) = (Resolver::default(), ReservedReads::default());
+        let db = Arc::new(TxnDb { backend, participant, limits, pins, gc, next_txn, resolver, reserved });
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;

@@ -18,7 +18,7 @@
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A
-//! transaction can leave its session and survive a restart (`prepared`).
+//! transaction can leave its session and survive a restart (`prepared`); what it has read stays `reserved`.
 //!
 //! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle
 //! and nowhere else; a reader raises the high-water mark, then looks at the commits under way, then
@@ -50,6 +50,7 @@ mod pins;
 mod planted;
 mod prepared;
 mod reads;
+mod reserved;
 mod scan;
 mod session;
 mod sync;

@@ -9,7 +9,7 @@
 //!
 //! | part | form |
 //! |---|---|
-//! | version | u8 = 1 |
+//! | version | u8: 1, or 2 with reserved reads |
 //! | writes | count u32, each: key bytes, expectation, row |
 //! | expectation | 0: any; 1 · constraint u32: absent; 2 · constraint u32: never |
 //! | row | 0: deleted; 1 · bytes; 2 · where the row before went, bytes · one of the former |
@@ -17,6 +17,7 @@
 //! | required keys | count u32, each: key bytes, requirement |
 //! | requirement | 0: alive; 1 · timestamp u64: unchanged since |
 //! | required spans | count u32, each: first key bytes, end bytes, timestamp u64 |
+//! | reserved reads (version 2) | count u32, each: first key bytes, end bytes |
 
 use std::sync::Arc;
 
@@ -25,12 +26,15 @@ use storage::Ts;
 use storage::engine::Span;
 
 use crate::buffer::{Expect, Position, Write};
-use crate::commit::{check_required, check_span, check_write};
+use crate::commit::{check_required, check_span, check_write, validate_reads};
 use crate::lock::Modes;
+use crate::participant::inflight::CommitSlot;
+use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Commit, Error, Isolation, Key, Result, Transaction, TxnDb, TxnOptions};
+use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions};
 
 const VERSION: u8 = 1;
+const VERSION_WITH_READS: u8 = 2;
 
 impl Transaction {
     /// Takes the transaction away from its session, whose next one may begin. Its savepoints are gone, and
@@ -45,10 +49,9 @@ impl Transaction {
         self.options = TxnOptions::default();
     }
 
-    /// Whether the transaction can have an image: its writes are in memory, and it does not depend on reads
-    /// that no lock protects.
+    /// Whether the transaction can have an image: its writes are in memory.
     pub fn can_detach(&self) -> bool {
-        self.large.get().is_none() && self.options.isolation != Isolation::Serializable
+        self.large.get().is_none()
     }
 
     /// Whether everything that the transaction depends on is still so: fails as its commit would. What it
@@ -76,6 +79,29 @@ impl Transaction {
         // From here on locks keep new rows out.
         self.required_spans.retain(|required| required.may_change == MayChange::Nothing);
         self.required = required;
+        self.verify_reads().await
+    }
+
+    /// What a SERIALIZABLE transaction has read has not changed, and is `reserved` from now on.
+    async fn verify_reads(&mut self) -> Result<()> {
+        let Some(reads) = self.reads.take().filter(|_| self.has_writes()) else { return Ok(()) };
+        let (keys, spans) = reads.all();
+        self.reserve(keys.iter().map(span_of).chain(spans.iter().cloned()).collect())?;
+        let since = self.statement_ts();
+        let keys: Vec<_> = keys.into_iter().map(|key| (key, Require::Unchanged(since))).collect();
+        let unchanged = |span| RequiredSpan { span, since, may_change: MayChange::Nothing };
+        let spans: Vec<_> = spans.into_iter().map(unchanged).collect();
+        let now = self.db.backend.next_ts()?;
+        let checked = validate_reads(&self.db, &CommitSlot::new(), &keys, &spans, now, &|_| Ok(false)).await;
+        checked.map_err(|error| match error {
+            Error::WriteConflict { key } => Error::ReadConflict { key },
+            other => other,
+        })
+    }
+
+    fn reserve(&mut self, reads: Vec<Span>) -> Result<()> {
+        let writes = self.buffer.read().iter().map(|(key, _)| span_of(key)).collect();
+        self.footprint = Some(self.db.reserved.reserve(Footprint { reads: SpanSet::new(reads), writes })?);
         Ok(())
     }
 
@@ -100,7 +126,7 @@ impl Transaction {
 
     /// What has to be stored to bring a detached transaction back.
     pub fn image(&self) -> Vec<u8> {
-        let mut out = vec![VERSION];
+        let mut out = vec![if self.footprint.is_some() { VERSION_WITH_READS } else { VERSION }];
         let buffer = self.buffer.read();
         push_u32(&mut out, buffer.iter().count());
         for (key, writes) in buffer.iter() {
@@ -146,6 +172,13 @@ impl Transaction {
             push_bytes(&mut out, &required.span.hi);
             out.extend(required.since.0.to_le_bytes());
         }
+        if let Some(footprint) = &self.footprint {
+            push_u32(&mut out, footprint.reads.spans().len());
+            for span in footprint.reads.spans() {
+                push_bytes(&mut out, &span.lo);
+                push_bytes(&mut out, &span.hi);
+            }
+        }
         out
     }
 }
@@ -164,7 +197,11 @@ impl TxnDb {
                 return Err(damaged());
             }
         }
+        let reads = image.reads.take();
         txn.refill(image);
+        if let Some(reads) = reads {
+            txn.reserve(reads)?;
+        }
         Ok(txn)
     }
 }
@@ -175,12 +212,14 @@ struct Image {
     locks: Vec<(Key, Modes, Option<Require>)>,
     required: Vec<(Key, Require)>,
     required_spans: Vec<RequiredSpan>,
+    reads: Option<Vec<Span>>,
 }
 
 impl Image {
     fn read(image: &[u8]) -> Result<Image> {
         let mut reader = Reader { rest: image };
-        if reader.u8()? != VERSION {
+        let version = reader.u8()?;
+        if !matches!(version, VERSION | VERSION_WITH_READS) {
             return Err(damaged());
         }
         let image = Image {
@@ -205,9 +244,10 @@ impl Image {
             })?,
             required: reader.each(|reader| Ok((reader.key()?, reader.require()?)))?,
             required_spans: reader.each(|reader| {
-                let span = Span { lo: reader.key()?.to_vec(), hi: reader.key()?.to_vec() };
+                let span = reader.span()?;
                 Ok(RequiredSpan { span, since: Ts(reader.u64()?), may_change: MayChange::Nothing })
             })?,
+            reads: (version == VERSION_WITH_READS).then(|| reader.each(Reader::span)).transpose()?,
         };
         if reader.rest.is_empty() { Ok(image) } else { Err(damaged()) }
     }
@@ -284,6 +324,10 @@ impl Reader<'_> {
         self.bytes().map(Key::copy_from_slice)
     }
 
+    fn span(&mut self) -> Result<Span> {
+        Ok(Span { lo: self.bytes()?.to_vec(), hi: self.bytes()?.to_vec() })
+    }
+
     fn require(&mut self) -> Result<Require> {
         match self.u8()? {
             0 => Ok(Require::Alive),
@@ -299,7 +343,7 @@ mod tests {
 
     use super::*;
     use crate::testing::TestNode;
-    use crate::{Limits, LockMode, LockObject, TableMode, WaitPolicy};
+    use crate::{Isolation, Limits, LockMode, LockObject, TableMode, WaitPolicy};
 
     fn key(text: &'static str) -> Key {
         Key::copy_from_slice(text.as_bytes())
@@ -340,6 +384,48 @@ mod tests {
         let rows = ["a", "b", "c", "d"].map(|k| block_on(view.get(k.as_bytes())).unwrap());
         assert_eq!(rows.map(|row| row.map(|row| row[0])), [Some(b'2'), Some(b'1'), None, Some(b'2')]);
         assert!(block_on(other.lock(&[key("b")], LockMode::Share, WaitPolicy::NoWait)).is_ok());
+    }
+
+    fn reads_and_writes(db: &Arc<TxnDb>, read: &'static str, written: &'static str) -> Transaction {
+        let mut txn = db.begin(TxnOptions { isolation: Isolation::Serializable, ..TxnOptions::default() });
+        txn.start_statement();
+        block_on(txn.view().get(read.as_bytes())).unwrap();
+        txn.put(key(written), Bytes::from_static(b"2"));
+        txn
+    }
+
+    #[test]
+    fn what_a_prepared_transaction_has_read_stays_reserved_over_a_restart() {
+        let limits = Limits::default();
+        let (node, db) = TestNode::start(&limits);
+        write(&db, &[("a", "1"), ("b", "1")]);
+        let mut late = reads_and_writes(&db, "a", "b");
+        write(&db, &[("a", "3")]);
+        assert!(matches!(block_on(late.verify()), Err(Error::ReadConflict { .. })));
+        drop(late);
+
+        let mut txn = reads_and_writes(&db, "a", "b");
+        block_on(txn.verify()).unwrap();
+        txn.detach();
+        let image = txn.image();
+        assert!(image[0] == 2 && image.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0]));
+        drop(txn);
+
+        let (_, db) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());
+        let txn = db.restore(&image).unwrap();
+        assert!(matches!(
+            block_on(reads_and_writes(&db, "b", "a").commit()),
+            Err(Error::ReadConflict { .. })
+        ));
+        for (read, written) in [("c", "a"), ("b", "c")] {
+            let refused = block_on(reads_and_writes(&db, read, written).verify());
+            assert!(matches!(refused, Err(Error::ReadConflict { .. })));
+        }
+        block_on(reads_and_writes(&db, "b", "c").commit()).unwrap();
+        // A weaker level is not held up, and does not break the promise.
+        write(&db, &[("a", "4")]);
+        block_on(txn.commit()).unwrap();
+        block_on(reads_and_writes(&db, "b", "a").commit()).unwrap();
     }
 
     /// The picture in the module's header, byte by byte.

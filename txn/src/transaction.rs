@@ -12,6 +12,7 @@ pub use locks::Locked;
 pub(crate) use moving::Hold;
 pub(crate) use required::{MayChange, Require, RequiredSpan};
 
+use crate::reserved::Footprint;
 use locks::HeldLock;
 
 use std::sync::{Arc, OnceLock};
@@ -99,6 +100,8 @@ pub struct Transaction {
     pub(crate) keeps_locks: bool,
     /// What a SERIALIZABLE transaction has read.
     pub(crate) reads: Option<Arc<ReadSet>>,
+    /// The same, once it is prepared.
+    pub(crate) footprint: Option<Arc<Footprint>>,
     statement: Option<Statement>,
     savepoints: Vec<Savepoint>,
     next_savepoint: u64,
@@ -124,6 +127,7 @@ impl Transaction {
             large: Arc::default(),
             decided: false,
             reads: None,
+            footprint: None,
             statement: None,
             savepoints: Vec::new(),
             next_savepoint: 0,
@@ -479,6 +483,9 @@ impl Drop for Transaction {
     fn drop(&mut self) {
         if self.has_writes {
             self.db.participant.metrics.aborts.add(1);
+        }
+        if let Some(footprint) = &self.footprint {
+            self.db.reserved.release(footprint);
         }
         self.give_up_area();
         self.release_locks(0);

@@ -33,6 +33,10 @@ macro_rules! extension {
     };
 }
 
+/// The image of such a transaction has a part that older builds take for damage.
+pub(crate) const PREPARED_SERIALIZABLE: Feature =
+    Feature { name: "prepared-serializable", is_in_format_1: false, is_in: |_, _| false };
+
 /// All that this build knows. One that has been in a release stays here for ever.
 pub const FEATURES: &[Feature] = &[
     Feature {
@@ -108,6 +112,7 @@ pub const FEATURES: &[Feature] = &[
     },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     large_object::FEATURE,
+    PREPARED_SERIALIZABLE,
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",

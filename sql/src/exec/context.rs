@@ -480,7 +480,7 @@ impl TxnHandle {
         }
         match &self.open {
             Some(txn) if !txn.can_detach() => {
-                Err(SqlError::not_built("PREPARE TRANSACTION of a SERIALIZABLE or very large transaction"))
+                Err(SqlError::not_built("PREPARE TRANSACTION of a very large transaction"))
             }
             _ => Ok(()),
         }

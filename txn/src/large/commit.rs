@@ -29,7 +29,7 @@ use crate::ordered::OrderedReads;
 use crate::participant::RANGE;
 use crate::planted::Bug;
 use crate::transaction::Require;
-use crate::{Key, Result, Transaction, TxnDb};
+use crate::{Isolation, Key, Result, Transaction, TxnDb};
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     spill::spill(txn).await?;
@@ -47,6 +47,9 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let spans = std::mem::take(&mut txn.required_spans);
     let is_own =
         |key: &Key| -> Result<bool> { Ok(area::holds(&db.backend.snapshot(), RANGE, large.id, key)?) };
+    if txn.options.isolation == Isolation::Serializable {
+        db.reserved.admit(|| large.spans())?;
+    }
     validate_reads(&db, &large.slot, &required, &spans, ts, &is_own).await?;
     validate_spilled_reads(&db, &large, ts).await?;
     let mut batch = WriteBatch::new();

@@ -1,13 +1,14 @@
 //! PREPARE TRANSACTION and what ends it.
 
 use super::{Outcome, done};
+use crate::catalog::PREPARED_SERIALIZABLE;
 use crate::node::{Ending, Finisher, PreparedInfo};
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
 use crate::session::run;
 use crate::session::transaction::Phase;
 use crate::{Result, SqlError, SqlState};
-use txn::ToTheEnd;
+use txn::{Isolation, ToTheEnd};
 
 impl Session {
     /// Takes the block's transaction away from the session. A failed block ends as with ROLLBACK.
@@ -41,7 +42,12 @@ impl Session {
             database: info.database,
         };
         let node = self.node.clone();
-        let prepare = async move { node.prepared.prepare(&node.db, prepared, txn, xid).await };
+        let prepare = async move {
+            if txn.isolation() == Isolation::Serializable {
+                node.options.requirements.require(&PREPARED_SERIALIZABLE)?;
+            }
+            node.prepared.prepare(&node.db, prepared, txn, xid).await
+        };
         let outcome = ToTheEnd::new(prepare).await;
         match outcome {
             Ok(()) => self.leave_transaction(),
