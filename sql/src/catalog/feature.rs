@@ -6,6 +6,7 @@
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
 use super::{CatalogSnapshot, Descriptor, Fires, TableDescriptor, Trigger, TriggerEvent};
+use crate::Oid;
 use crate::large_object::store as large_object;
 use crate::table::has_nested_key;
 use crate::types::TypeRef;
@@ -100,7 +101,7 @@ pub const FEATURES: &[Feature] = &[
         },
     },
     Feature {
-        // Keys of arrays, ranges, rows and `jsonb`.
+        // Keys of arrays, ranges, rows, `jsonb` and `tsvector`.
         name: "nested-keys",
         is_in_format_1: false,
         is_in: |object, catalog| match object {
@@ -127,7 +128,10 @@ pub const FEATURES: &[Feature] = &[
 
 /// Whether a column of one of the table's keys or indexes holds values with others inside.
 fn has_nested_keys(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
-    let is_nested = |ty: TypeRef| has_nested_key(catalog.base_type(ty).oid, catalog);
+    let is_nested = |ty: TypeRef| {
+        let base = catalog.base_type(ty).oid;
+        base == Oid::TSVECTOR || has_nested_key(base, catalog)
+    };
     let indexes =
         catalog.indexes_of(table.oid).filter(|index| index.is_sorted() && index.exclusion.is_empty());
     indexes.flat_map(|index| &index.columns).any(|column| column.type_in(table).is_some_and(is_nested))

@@ -360,6 +360,10 @@ fn unnest(args: &[Datum]) -> Result<Rows> {
     Ok(rows(Vector::of(&args[0])?.0.into_iter().map(row).collect()))
 }
 
+fn by_order(args: &[Datum]) -> std::cmp::Ordering {
+    order::compare(Oid::TSVECTOR, &args[0], &args[1])
+}
+
 fn compare(args: &[Datum]) -> std::cmp::Ordering {
     order::compare(Oid::TEXT, &args[0], &args[1])
 }
@@ -430,6 +434,11 @@ pub(crate) const TABLE: Table = &[
     ("array_to_tsvector", |_, args| from_array(args)),
     ("tsvector_eq", |_, args| Ok(Datum::Bool(compare(args).is_eq()))),
     ("tsvector_ne", |_, args| Ok(Datum::Bool(compare(args).is_ne()))),
+    ("tsvector_lt", |_, args| Ok(Datum::Bool(by_order(args).is_lt()))),
+    ("tsvector_le", |_, args| Ok(Datum::Bool(by_order(args).is_le()))),
+    ("tsvector_gt", |_, args| Ok(Datum::Bool(by_order(args).is_gt()))),
+    ("tsvector_ge", |_, args| Ok(Datum::Bool(by_order(args).is_ge()))),
+    ("tsvector_cmp", |_, args| Ok(Datum::Int4(by_order(args) as i32))),
     ("tsquery_eq", |_, args| Ok(Datum::Bool(compare(args).is_eq()))),
     ("tsquery_ne", |_, args| Ok(Datum::Bool(compare(args).is_ne()))),
     ("tsquery_and", |_, args| combine(args, Query::And)),

@@ -11,7 +11,8 @@
 //! | bit, varbit | bytes (digits) | Text | yes |
 //! | ltree | bytes (text form) | Text | yes |
 //! | money, xid8 | fixed | I64 | yes |
-//! | jsonpath, tsvector, tsquery, pg_snapshot, lquery, ltxtquery | bytes (text form) | none | - |
+//! | tsvector | bytes (text form) | Bytes (`Vector::sort_key`) | no |
+//! | jsonpath, tsquery, pg_snapshot, lquery, ltxtquery | bytes (text form) | none | - |
 //! | jsonb | bytes | `nested` | no |
 //! | numeric | bytes (binary form) | Numeric | no (scale) |
 //! | interval | Fixed16 | Interval | no ('1 mon' = '30 days') |
@@ -25,6 +26,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::registry::Registry;
 use crate::types::family::{is_binary, is_shape, is_textual};
 use crate::types::scalar::is_reg;
+use crate::types::textsearch::Vector;
 use crate::types::{self, Datum, Interval, Numeric, NumericSign, TypeRef};
 use crate::{Oid, Result, SqlError};
 use std::borrow::Cow;
@@ -83,7 +85,8 @@ pub(crate) fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if let Some(element) = nested::element_of(ty, catalog) {
         // An array names its elements' domain, which does not say how to read them.
         let base = catalog.base_type(TypeRef::of(element)).oid;
-        let is_told = base == element || !matches!(base, Oid::JSONB | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT);
+        let is_told = base == element
+            || !matches!(base, Oid::JSONB | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT | Oid::TSVECTOR);
         return is_told && key_kind_of(base, catalog).is_some();
     }
     let has_key = |shape: std::sync::Arc<types::RowShape>| {
@@ -103,8 +106,8 @@ pub fn key_kind(ty: Oid) -> Option<KeyKind> {
         Oid::FLOAT8 => KeyKind::F64,
         oid if is_oid_like(oid) => KeyKind::U32,
         Oid::TEXT | Oid::VARCHAR | Oid::NAME | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT => KeyKind::Text,
-        Oid::BYTEA => KeyKind::Bytes,
-        // Their values compare by their bytes; documents and paths are not ordered in an index.
+        Oid::BYTEA | Oid::TSVECTOR => KeyKind::Bytes,
+        // Their values compare by their bytes; queries and paths are not ordered in an index.
         Oid::BIT | Oid::VARBIT | Oid::LTREE => KeyKind::Text,
         oid if is_binary(oid) && !is_shape(oid) => KeyKind::Bytes,
         Oid::MONEY | Oid::XID8 => KeyKind::I64,
@@ -128,6 +131,7 @@ pub(super) fn key_round_trips(ty: Oid) -> bool {
             | Oid::TIMETZ
             | Oid::CHAR
             | Oid::CITEXT
+            | Oid::TSVECTOR
     );
     // User-defined types include domains over any other.
     ty < Oid::FIRST_USER && !is_lossy && key_kind(ty).is_some()
@@ -152,6 +156,7 @@ pub fn push_key(out: &mut KeyWriter, value: &Datum, ty: Oid, order: ColumnOrder)
         Datum::Uuid(v) => out.push_uuid(*v, order),
         Datum::Text(v) if ty == Oid::BPCHAR => out.push_text(v.trim_end_matches(' '), order)?,
         Datum::Text(v) if ty == Oid::CITEXT => out.push_text(&v.to_ascii_lowercase(), order)?,
+        Datum::Text(v) if ty == Oid::TSVECTOR => out.push_bytes(&Vector::parse(v)?.sort_key(), order),
         Datum::Text(v) => out.push_text(v, order)?,
         Datum::Bytes(v) if ty != Oid::JSONB => out.push_bytes(v, order),
         Datum::Enum(v) => out.push_f32(v.order, order),
@@ -215,6 +220,9 @@ pub(super) fn any_from_key(value: KeyDatum<'_>, ty: Oid) -> Result<Datum> {
             Datum::TimeTz(types::TimeTz { micros: utc - i64::from(zone) * 1_000_000, zone })
         }
         KeyDatum::Numeric(parts) => Datum::Numeric(numeric_of(&parts)),
+        KeyDatum::Bytes(key) if ty == Oid::TSVECTOR => Vector::of_sort_key(&key)
+            .ok_or_else(|| SqlError::internal("malformed key of a tsvector"))?
+            .datum(),
         other => from_key(other, ty)?,
     })
 }

@@ -3,6 +3,7 @@
 
 use super::datetime::interval;
 use super::json::Json;
+use super::textsearch::Vector;
 use super::{ArrayValue, Datum, RangeValue, jsonb, range};
 use crate::Oid;
 use crate::registry::Registry;
@@ -118,6 +119,10 @@ fn compare_text(ty: Oid, a: &str, b: &str) -> Ordering {
         Oid::CHAR => super::text::char_byte(a).cmp(&super::text::char_byte(b)),
         Oid::CITEXT => {
             a.bytes().map(|b| b.to_ascii_lowercase()).cmp(b.bytes().map(|b| b.to_ascii_lowercase()))
+        }
+        Oid::TSVECTOR if a != b => {
+            let key = |text| Vector::parse(text).ok().map(|vector| vector.sort_key());
+            key(a).cmp(&key(b))
         }
         _ => a.as_bytes().cmp(b.as_bytes()),
     }

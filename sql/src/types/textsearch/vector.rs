@@ -56,6 +56,47 @@ impl Vector {
         Datum::text(self.to_string())
     }
 
+    /// Bytes that sort as PostgreSQL sorts vectors. Indexes store them; numbers are big-endian.
+    ///
+    /// | part | form |
+    /// |---|---|
+    /// | head | the size that PostgreSQL stores u32, number of words u32 |
+    /// | word | `00` with places, else `01`; its text, `00`; number of places u16, inverted |
+    /// | place | position u16, weight u8, both inverted |
+    pub fn sort_key(&self) -> Vec<u8> {
+        let size = self.0.iter().fold(4 * self.0.len(), |size, lexeme| match lexeme.positions.len() {
+            0 => size + lexeme.word.len(),
+            count => (size + lexeme.word.len()).next_multiple_of(2) + 2 + 2 * count,
+        });
+        let mut key = [size, self.0.len()].map(|number| (number as u32).to_be_bytes()).concat();
+        for Lexeme { word, positions } in &self.0 {
+            key.push(u8::from(positions.is_empty()));
+            key.extend(word.bytes().chain([0]).chain((!(positions.len() as u16)).to_be_bytes()));
+            for position in positions {
+                key.extend((!position.at).to_be_bytes().into_iter().chain([!position.weight]));
+            }
+        }
+        key
+    }
+
+    /// The vector that has a `sort_key`.
+    pub fn of_sort_key(key: &[u8]) -> Option<Vector> {
+        let (mut rest, mut lexemes) = (key.get(8..)?, vec![]);
+        while let Some((_, behind)) = rest.split_first() {
+            let (word, behind) = behind.split_at(memchr::memchr(0, behind)?);
+            let (count, behind) = behind[1..].split_first_chunk()?;
+            let (places, behind) = behind.split_at_checked(3 * usize::from(!u16::from_be_bytes(*count)))?;
+            let position = |&[high, low, weight]: &[u8; 3]| Position {
+                at: !u16::from_be_bytes([high, low]),
+                weight: !weight,
+            };
+            let positions = places.as_chunks().0.iter().map(position).collect();
+            lexemes.push(Lexeme { word: String::from_utf8(word.to_vec()).ok()?, positions });
+            rest = behind;
+        }
+        Some(Vector(lexemes))
+    }
+
     /// The places of a word; `None` when it is not there.
     pub fn get(&self, word: &str) -> Option<&[Position]> {
         let at = self.0.binary_search_by(|l| l.word.as_bytes().cmp(word.as_bytes())).ok()?;
