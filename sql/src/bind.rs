@@ -4,6 +4,7 @@
 //! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types; `collation` and
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
@@ -47,6 +48,7 @@ mod stored;
 mod subfield;
 mod subquery;
 mod suggest;
+mod support;
 mod table_function;
 mod typename;
 mod updatable;
@@ -57,13 +59,16 @@ mod window;
 mod with;
 mod xml;
 
-pub(crate) use collation::{collated, output_type};
+pub(crate) use coerce::is_polymorphic;
+pub(crate) use collation::{collated, no_collation, output_type};
 pub(crate) use language::{with_language, without_collation};
 pub(crate) use partition::{behind, partition_check};
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::system_column_type;
 pub(crate) use security::{bind_policy, is_subject, names_in_policy};
+pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::shown_columns;
+pub(crate) use user_call::concrete_function;
 pub(crate) use volatility::{changes, may_change};
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};

@@ -3,10 +3,11 @@
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `partitions`: which rows a partition has.
+//! - `rows`: types whose values are rows; `partitions`: which rows a partition has; `collations`.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones.
 
+mod collations;
 pub mod descriptor;
 mod feature;
 mod history;
@@ -24,7 +25,7 @@ pub use store::CatalogStore;
 
 use crate::expr::DomainRules;
 use crate::extension::{self, Known};
-use crate::registry::Registry;
+use crate::registry::{RangeRow, Registry};
 use crate::table::TableCodec;
 use crate::types::{RowShape, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -59,6 +60,7 @@ pub struct CatalogSnapshot {
     arrays: Arc<HashMap<Oid, Oid>>,
     /// Functions of a name, whatever their arguments.
     functions: Arc<BTreeMap<(Oid, String), Vec<Oid>>>,
+    collations: Arc<BTreeMap<(Oid, String), Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
@@ -225,6 +227,8 @@ impl CatalogSnapshot {
         let base = self.base_type(TypeRef::of(ty)).oid;
         if Registry::get().type_by_oid(base).is_some() {
             base
+        } else if let Some(row) = RangeRow::of_user(base) {
+            if row.range == base { Oid::ANYRANGE } else { Oid::ANYMULTIRANGE }
         } else if self.is_row_type(base) {
             Oid::RECORD
         } else if self.user_array_element(base).is_some() {
@@ -336,6 +340,9 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
+            Descriptor::Collation(c) => {
+                drop(Arc::make_mut(&mut self.collations).insert((c.schema, name), oid))
+            }
             Descriptor::Function(f) => {
                 Arc::make_mut(&mut self.functions).entry((f.schema, name)).or_default().push(oid);
             }
@@ -387,6 +394,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
+            Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
             Descriptor::Function(f) => {
                 if let Some(of_name) = Arc::make_mut(&mut self.functions).get_mut(&(f.schema, name)) {
                     of_name.retain(|function| *function != oid);

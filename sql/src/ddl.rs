@@ -14,10 +14,12 @@
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
 
+mod aggregate;
 mod alter;
 mod cast;
 mod change;
 mod cluster;
+mod collation;
 mod column;
 mod comment;
 mod composite;
@@ -41,6 +43,7 @@ mod online;
 mod owner;
 mod partition;
 mod policy;
+mod range;
 mod rename;
 mod retype;
 mod rewrite;
@@ -168,6 +171,15 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::CreateDomain(create) => {
             types::create_domain(create, cx).await.map(|()| "CREATE DOMAIN")?
         }
+        Definition::CreateRange { name, parameters } => {
+            range::create(name, parameters, cx).await.map(|()| "CREATE TYPE")?
+        }
+        Definition::CreateAggregate(create) => {
+            aggregate::create(create, cx).await.map(|()| "CREATE AGGREGATE")?
+        }
+        Definition::CreateCollation { name, if_not_exists, parameters } => {
+            collation::create(name, *if_not_exists, parameters, cx).await.map(|()| "CREATE COLLATION")?
+        }
         Definition::Alter { kind, name, if_exists, actions } => {
             alter_object(*kind, name, *if_exists, actions, cx).await?;
             return Ok(format!("ALTER {}", kind.tag()));
@@ -245,6 +257,7 @@ async fn alter_object(
     match kind {
         ObjectKind::Schema => schema::alter(name, only?, cx).await,
         ObjectKind::Database => database::alter(name, only?, cx).await,
+        ObjectKind::Collation => collation::alter(name, only?, cx).await,
         ObjectKind::Extension => extension::alter(name, only?, cx).await,
         ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, cx).await,
         _ => alter::relation(kind, name, if_exists, actions, cx).await,

@@ -7,7 +7,7 @@
 //!
 //! - Numbers: `integer`, `float`, `trigonometry`, `numeric`, `money`; `size` for bytes.
 //! - Texts: `text`, `pattern` (LIKE), `regexp` over `regex`, `format` (`to_char`, `to_date`), `textsearch`,
-//!   `collation` (order and case by language).
+//!   `collation` (order and case by language) over `locale`.
 //! - `datetime`, `array`, `range`, `json`, `xml`, `bit` (and bytes), `network`, `geometric`, `enums`,
 //!   `system`, `lock` (advisory locks), `lsn`, `uuid`, `crypto`.
 //! - Of extensions: `citext`, `hstore`, `ltree`.
@@ -35,6 +35,7 @@ mod hstore;
 mod intarray;
 pub mod integer;
 pub mod json;
+mod locale;
 mod lock;
 mod lsn;
 mod ltree;
@@ -61,6 +62,7 @@ mod xml;
 
 pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
 pub(crate) use json::like_regex;
+pub use locale::check_locale;
 
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
@@ -92,7 +94,7 @@ pub struct CallContext<'a> {
 /// Runs functions of the user, which are statements, for an expression.
 pub trait UserFunctions: std::fmt::Debug + Sync {
     /// The answers for arguments of the declared types: one, unless the function returns a set. Fails as it does.
-    fn call(&self, function: Oid, args: &[Datum]) -> Result<Vec<Datum>>;
+    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>>;
 }
 
 /// A scalar function. The caller answers NULL for a strict function with a NULL argument, so such
@@ -221,11 +223,11 @@ impl<'a> CallContext<'a> {
 
 impl CallContext<'_> {
     /// Calls a function of the user.
-    pub fn answers(&self, function: Oid, args: &[Datum]) -> Result<Vec<Datum>> {
+    pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>> {
         let users = self.users;
         let users =
             users.ok_or_else(|| SqlError::not_built("calling a user-defined function in this context"))?;
-        users.call(function, args)
+        users.call(function, types, args)
     }
 
     /// Reads and prints values under the call's settings and catalog.

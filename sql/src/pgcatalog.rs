@@ -8,6 +8,7 @@
 //!   with indexes.
 //! - `builtin`: rows that ship with PostgreSQL; `derived`: OIDs of what has no descriptor.
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
+//!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`.
 //! - `information_schema`: the views of the SQL standard.
@@ -16,9 +17,11 @@
 //! - `functions`: the system functions, by PostgreSQL's internal names.
 
 mod activity;
+mod aggregate;
 mod attribute;
 mod builtin;
 mod cast;
+mod collation;
 mod column_statistics;
 mod comment;
 mod constraint;

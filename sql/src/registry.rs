@@ -13,6 +13,7 @@
 pub mod opclass;
 pub mod rows;
 pub mod table;
+mod user_range;
 
 pub use opclass::{BtreeClass, HashClass};
 pub use rows::{
@@ -163,13 +164,15 @@ impl Registry {
     }
 
     /// What `pg_range` says of a range type or a multirange type.
-    pub fn range(&self, ty: Oid) -> Option<&RangeRow> {
-        self.ranges.iter().find(|row| row.range == ty || row.multirange == ty)
+    pub fn range(&self, ty: Oid) -> Option<RangeRow> {
+        let own = self.ranges.iter().find(|row| row.range == ty || row.multirange == ty);
+        own.copied().or_else(|| RangeRow::of_user(ty))
     }
 
-    /// The built-in range type over an element type.
-    pub fn range_over(&self, element: Oid) -> Option<&RangeRow> {
-        self.ranges.iter().find(|row| row.element == element)
+    /// A built-in constructor of ranges or multiranges by its kernel, which makes whatever type its call has.
+    pub fn range_constructor(&self, kernel: &str) -> Option<&'static ProcRow> {
+        let mut all = self.procs_named("int4range").iter().chain(self.procs_named("int4multirange"));
+        all.find(|row| row.src == kernel).copied()
     }
 
     /// A collation by OID.

@@ -5,10 +5,29 @@ use super::coerce::place;
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::walk::{any, find, same};
+use crate::catalog::FunctionDescriptor;
 use crate::ir::{Aggregate, Expr, ExprKind, Offset, SortKey, WindowCall};
 use crate::registry::{AggregateKind, ProcRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
+
+/// An aggregate of PostgreSQL's or of the user.
+#[derive(Clone, Copy)]
+pub(super) struct Callee<'a> {
+    oid: Oid,
+    name: &'a str,
+    ret: Oid,
+}
+
+impl Callee<'_> {
+    pub(super) fn own(row: &ProcRow) -> Callee<'_> {
+        Callee { oid: row.oid, name: row.name, ret: row.ret }
+    }
+
+    pub(super) fn user(function: &FunctionDescriptor) -> Callee<'_> {
+        Callee { oid: function.oid, name: &function.name, ret: function.returns.oid }
+    }
+}
 
 impl Binder<'_> {
     /// GROUPING(…); `check_grouping` says whether its arguments are grouped by.
@@ -27,7 +46,7 @@ impl Binder<'_> {
 
     pub(super) fn aggregate(
         &mut self,
-        found: Candidate<&'static ProcRow>,
+        found: Candidate<Callee<'_>>,
         values: Vec<Expr>,
         shape: AggregateShape<'_>,
         call: &Function,
@@ -73,7 +92,7 @@ impl Binder<'_> {
         if !windowed && reads(true) && !reads(false) {
             return Err(place(SqlError::not_built("an outer-level aggregate in a subquery"), at));
         }
-        let ty = self.ty(result);
+        let ty = self.base_type(self.ty(result));
         if let Some(over) = &call.over {
             if shape.distinct {
                 let message = "DISTINCT is not implemented for window functions";
@@ -113,7 +132,7 @@ impl Binder<'_> {
             let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
             return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at));
         }
-        if shape.distinct && SHOWS_ORDER.contains(&row.name) {
+        if shape.distinct && (row.oid >= Oid::FIRST_USER || SHOWS_ORDER.contains(&row.name)) {
             // Distinct values are found by sorting them.
             let sorted = |arg: &Expr| order_by.iter().any(|k| same(as_written(arg), k.value()));
             let rest = args.iter().filter(|a| !matches!(a.kind, ExprKind::Const(_)) && !sorted(a));

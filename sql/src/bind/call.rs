@@ -1,7 +1,7 @@
 //! Calls: functions, aggregates, window functions, and the forms that look like functions.
 
 use super::Binder;
-use super::aggregate::AggregateShape;
+use super::aggregate::{AggregateShape, Callee};
 use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
@@ -61,6 +61,17 @@ impl Binder<'_> {
         }
         let args = self.arguments(call)?;
         if let Some(function) = self.stored_function(at).or_else(|| self.kept_function(&name.value)) {
+            if args.names.iter().all(Option::is_none)
+                && let Some(found) = self.as_called(function, args.values.len(), args.variadic)
+            {
+                return self.found_call(
+                    &function.name,
+                    Found::Function(found.of(Routine::User)),
+                    args,
+                    call,
+                    at,
+                );
+            }
             let given = self.given(function, &args.values, &args.names);
             let given = given.ok_or_else(|| self.no_function(&name.value, &args.values, at))?;
             return self.user_call(function, given, at);
@@ -235,6 +246,18 @@ impl Binder<'_> {
         let found = match found {
             Found::Function(Candidate { row: Routine::Own(row), args, variadic, defaulted }) => {
                 Candidate { row, args, variadic, defaulted }
+            }
+            Found::Function(found @ Candidate { row: Routine::User(function), .. })
+                if function.aggregate.is_some() =>
+            {
+                self.note_function(at, function.oid);
+                let shape = AggregateShape {
+                    star: args.star,
+                    distinct: args.distinct,
+                    order: &args.order_by,
+                    direct,
+                };
+                return self.aggregate(found.of(|_| Callee::user(function)), values, shape, call, at);
             }
             Found::Function(Candidate { row: Routine::User(function), args: types, variadic, .. }) => {
                 refuse_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;

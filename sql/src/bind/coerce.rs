@@ -5,12 +5,12 @@ use super::Binder;
 use super::row_key::record_of;
 use crate::catalog::{FunctionDescriptor, UserCastMethod};
 use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
-use crate::registry::{CastContext, CastMethod, Registry};
+use crate::registry::{CastContext, CastMethod, RangeRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The pseudo-types that stand for any type.
-pub(super) fn is_polymorphic(oid: Oid) -> bool {
+pub(crate) fn is_polymorphic(oid: Oid) -> bool {
     is_any_family(oid) || is_compatible_family(oid)
 }
 
@@ -76,6 +76,12 @@ impl Binder<'_> {
                 UserCastMethod::InOut => CastKind::InOut,
                 UserCastMethod::Binary => CastKind::Relabel,
             });
+        }
+        if context == CastContext::Explicit && RangeRow::of_user(from).is_some_and(|row| row.multirange == to)
+        {
+            return Registry::get()
+                .range_constructor("multirange_constructor1")
+                .map(|row| CastKind::Function(row.oid));
         }
         if to == Oid::RECORD && self.catalog.is_row_type(from) {
             return Some(CastKind::Relabel);

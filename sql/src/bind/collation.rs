@@ -1,12 +1,12 @@
 //! Collations: which one counts where there are several, as PostgreSQL 15 derives it (chapter 24.2). `language` has what
 //! it makes of a comparison.
 
-use super::Binder;
 use super::coerce::place;
+use super::{BindContext, Binder};
+use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::kernels::text::quote_identifier;
 use crate::parse::lexer::end_of;
-use crate::registry::Registry;
+use crate::pgcatalog::Names;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName, Spanned};
@@ -84,17 +84,17 @@ impl Derived {
     }
 
     /// 42P21 where the text of the statement names two collations.
-    pub(super) fn refuse_clash(self) -> Result<Derived> {
+    pub(super) fn refuse_clash(self, catalog: &CatalogSnapshot) -> Result<Derived> {
         match self {
-            Derived::Clash(a, b, at) => Err(mismatch("explicit", a, b, at)),
+            Derived::Clash(a, b, at) => Err(mismatch(catalog, "explicit", a, b, at)),
             other => Ok(other),
         }
     }
 
     /// 42P21 where values of two collations are to be sorted.
-    pub(super) fn refuse_torn(self) -> Result<Derived> {
-        match self.refuse_clash()? {
-            Derived::Torn(a, b, at) => Err(mismatch("implicit", a, b, at).with_hint(
+    pub(super) fn refuse_torn(self, catalog: &CatalogSnapshot) -> Result<Derived> {
+        match self.refuse_clash(catalog)? {
+            Derived::Torn(a, b, at) => Err(mismatch(catalog, "implicit", a, b, at).with_hint(
                 "You can choose the collation by applying the COLLATE clause to one or both expressions.",
             )),
             other => Ok(other),
@@ -102,8 +102,8 @@ impl Derived {
     }
 }
 
-fn mismatch(kind: &str, a: Oid, b: Oid, at: Offset) -> SqlError {
-    let [a, b] = [a, b].map(|oid| Registry::get().collation(oid).map_or("", |row| row.name));
+fn mismatch(catalog: &CatalogSnapshot, kind: &str, a: Oid, b: Oid, at: Offset) -> SqlError {
+    let [a, b] = [a, b].map(|oid| catalog.collation_name(oid).map_or("", |(_, name)| name));
     let message = format!("collation mismatch between {kind} collations \"{a}\" and \"{b}\"");
     place(SqlError::new(SqlState::COLLATION_MISMATCH, message), at)
 }
@@ -116,22 +116,11 @@ pub(crate) fn output_type(value: &Expr) -> TypeRef {
     }
 }
 
-/// The collation of that name: 42704 when there is none.
-fn named(name: &ObjectName) -> Result<Oid> {
-    let parts: Vec<&str> =
-        name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();
-    let found = match parts[..] {
-        [name] | ["pg_catalog", name] => Registry::get().collation_named(name),
-        _ => None,
-    };
-    match found {
-        Some(row) if row.name == "C.utf8" => Err(SqlError::not_built("collation C.utf8")),
-        Some(row) => Ok(row.oid),
-        None => {
-            let message = format!("collation \"{}\" for encoding \"UTF8\" does not exist", parts.join("."));
-            Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
-        }
-    }
+pub(crate) fn no_collation(name: &str) -> SqlError {
+    SqlError::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("collation \"{name}\" for encoding \"UTF8\" does not exist"),
+    )
 }
 
 /// Whether COLLATE takes values of a type.
@@ -140,15 +129,44 @@ fn is_collatable(ty: TypeRef) -> bool {
 }
 
 /// A type under another collation: 42804 when its values are no texts.
-pub(crate) fn collated(ty: TypeRef, label: &str, collation: &ObjectName) -> Result<TypeRef> {
-    if !is_collatable(ty) {
-        let message = format!("collations are not supported by type {label}");
-        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-    }
-    Ok(TypeRef { collation: named(collation)?, ..ty })
+pub(crate) fn collated(cx: &mut BindContext<'_>, ty: TypeRef, collation: &ObjectName) -> Result<TypeRef> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").collated(ty, collation)
 }
 
 impl Binder<'_> {
+    fn collated(&self, ty: TypeRef, name: &ObjectName) -> Result<TypeRef> {
+        if !is_collatable(self.base_type(ty)) {
+            let message = format!("collations are not supported by type {}", self.type_label(ty.oid));
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        let collation = self.collation_named(name)?;
+        if self.catalog.collation_name(collation) == Some((Oid::PG_CATALOG, "C.utf8")) {
+            return Err(SqlError::not_built("collation C.utf8"));
+        }
+        if self.catalog.user_collation(collation).is_some_and(|own| !own.deterministic) {
+            return Err(SqlError::not_built("comparing under a nondeterministic collation"));
+        }
+        Ok(TypeRef { collation, ..ty })
+    }
+
+    /// 42704 when there is none. A view writes the user's down among its types.
+    fn collation_named(&self, name: &ObjectName) -> Result<Oid> {
+        let parts: Vec<&str> =
+            name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();
+        let noted = format!("COLLATE {name}");
+        let found = self.stored_type(&noted).or_else(|| match parts[..] {
+            [name] => self.catalog.collation_along(self.search_path, name),
+            ["pg_catalog", name] => self.catalog.collation_in(Oid::PG_CATALOG, name),
+            [schema, name] => self.catalog.collation_in(self.schema_named(schema)?, name),
+            _ => None,
+        });
+        let found = found.ok_or_else(|| no_collation(&parts.join(".")))?;
+        if found >= Oid::FIRST_USER {
+            self.note_type(&noted, found);
+        }
+        Ok(found)
+    }
+
     /// `value COLLATE name`.
     pub(super) fn collate(&mut self, inner: &ast::Expr, collation: &ObjectName) -> Result<Expr> {
         let arg = self.expr(inner)?;
@@ -156,7 +174,7 @@ impl Binder<'_> {
         let behind = end_of(inner.span());
         let word = |end: usize| self.text.get(end..)?.to_ascii_lowercase().find("collate").map(|i| end + i);
         let at = behind.and_then(word).or(arg.at);
-        let ty = collated(arg.ty, &self.type_label(arg.ty.oid), collation).map_err(|e| place(e, at))?;
+        let ty = self.collated(arg.ty, collation).map_err(|e| place(e, at))?;
         Ok(Expr::new(ExprKind::Collate { arg: Box::new(arg) }, ty).with_at(at))
     }
 
@@ -168,9 +186,10 @@ impl Binder<'_> {
             let message = format!("collations are not supported by type {}", self.type_label(value.ty.oid));
             return Err(place(SqlError::new(SqlState::DATATYPE_MISMATCH, message), at));
         }
-        let found = Registry::get().collation(Derived::of(&value).refuse_clash()?.settled());
+        let names = Names { catalog: self.catalog, session: self.session };
+        let found = names.collation_shown(Derived::of(&value).refuse_clash(self.catalog)?.settled());
         Ok(match found {
-            Some(row) => self.text_constant(&quote_identifier(row.name), at),
+            Some(name) => self.text_constant(&name, at),
             None => Expr::constant(Datum::Null, self.ty(Oid::TEXT)).with_at(at),
         })
     }
@@ -180,8 +199,8 @@ impl Binder<'_> {
         if ty.collation == Oid::NONE {
             return Ok(ty);
         }
-        let derived = Derived::common(values).refuse_clash()?;
-        let derived = if may_differ { derived } else { derived.refuse_torn()? };
+        let derived = Derived::common(values).refuse_clash(self.catalog)?;
+        let derived = if may_differ { derived } else { derived.refuse_torn(self.catalog)? };
         Ok(TypeRef { collation: derived.settled(), ..ty })
     }
 }

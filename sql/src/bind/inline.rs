@@ -43,6 +43,11 @@ impl Binder<'_> {
         args: &[Expr],
         at: Offset,
     ) -> Result<Option<Expr>> {
+        if function.constructor_of.is_some() {
+            let call = |function| ExprKind::Call { function, operator: Oid::NONE, args: args.to_vec() };
+            let own = Registry::get().range_constructor(&function.body);
+            return Ok(own.map(|own| Expr::new(call(own.oid), function.returns).with_at(at)));
+        }
         let is_value = !function.returns_set && function.columns.is_empty();
         if !is_value || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
             return Ok(None);
@@ -58,7 +63,7 @@ impl Binder<'_> {
         let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
         let mut params = match function.language {
             FunctionLanguage::Sql => params.behind_columns(),
-            FunctionLanguage::PlPgSql => params,
+            FunctionLanguage::PlPgSql | FunctionLanguage::Internal => params,
         };
         let own = match &function.settings[..] {
             [] => None,
@@ -117,6 +122,7 @@ fn asks_session(value: &Expr) -> bool {
 fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     Ok(match function.language {
         FunctionLanguage::Sql => Some(function.body.clone()),
+        FunctionLanguage::Internal => None,
         FunctionLanguage::PlPgSql => {
             plpgsql::only_value(&function.body)?.map(|value| format!("SELECT {value}"))
         }

@@ -5,7 +5,7 @@
 //! collation makes different texts equal.
 
 use super::Binder;
-use super::aggregate::AggregateShape;
+use super::aggregate::{AggregateShape, Callee};
 use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
@@ -37,10 +37,13 @@ pub(crate) fn without_collation(function: Oid) -> Oid {
     BY_LANGUAGE.iter().find(|(_, by_language)| *by_language == function).map_or(function, |(plain, _)| *plain)
 }
 
-/// The collation, if it sorts otherwise than by bytes.
+/// The collation, if it may sort otherwise than by bytes: one of the user's is asked when its keys are made.
 pub(crate) fn with_language(collation: Oid) -> Option<Oid> {
     if matches!(collation, Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
         return None;
+    }
+    if collation >= Oid::FIRST_USER {
+        return Some(collation);
     }
     Registry::get().collation(collation).filter(|row| row.locale.is_some()).map(|row| row.oid)
 }
@@ -93,7 +96,7 @@ impl Binder<'_> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
             return Ok(values.iter().find_map(|value| self.language_in(value.ty)));
         }
-        match Derived::common(values).refuse_clash()? {
+        match Derived::common(values).refuse_clash(self.catalog)? {
             Derived::Nowhere | Derived::Torn(..) => Err(indeterminate(what)),
             derived => Ok(with_language(derived.settled())),
         }
@@ -104,7 +107,7 @@ impl Binder<'_> {
         if self.is_row(&value) {
             return Ok(self.row_keys(vec![value])?.remove(0));
         }
-        Derived::of(&value).refuse_torn()?;
+        Derived::of(&value).refuse_torn(self.catalog)?;
         match self.language(from_ref(&value), "string comparison")? {
             Some(collation) => self.key(value, collation),
             None => Ok(value),
@@ -153,19 +156,24 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let Some((_, of_keys)) = BY_LANGUAGE.iter().find(|(function, _)| *function == found.row.oid) else {
             self.refuse_bytes(found.row, &values)?;
-            return self.aggregate(found, values, shape, call, at);
+            return self.aggregate(found.of(Callee::own), values, shape, call, at);
         };
         let ty = self.ty(found.row.ret);
         let text = |value| self.coerce(value, ty.oid, CastContext::Implicit);
         let values = values.into_iter().map(text).collect::<Result<_>>()?;
         let (values, text) = self.keys(values, ty)?;
         if text.is_none() {
-            return self.aggregate(found, values, shape, call, at);
+            return self.aggregate(found.of(Callee::own), values, shape, call, at);
         }
         let row = Registry::get().proc(*of_keys);
         let row = row.ok_or_else(|| SqlError::internal("no aggregate of collation keys"))?;
-        let key =
-            self.aggregate(Candidate { row, args: vec![Oid::BYTEA], ..found }, values, shape, call, at)?;
+        let key = self.aggregate(
+            Candidate { row, args: vec![Oid::BYTEA], ..found }.of(Callee::own),
+            values,
+            shape,
+            call,
+            at,
+        )?;
         self.chosen(key, text)
     }
 

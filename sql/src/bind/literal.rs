@@ -60,8 +60,8 @@ impl Binder<'_> {
             return Ok(Expr::constant(value, ty).with_at(at));
         };
         if self.is_user_defined(to) {
-            if self.is_enum(to) {
-                // A label that there is not is refused here, where its place is known.
+            if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
+                // A text that is no value is refused here, where its place is known.
                 let names = crate::pgcatalog::Names { catalog: self.catalog, session: self.session };
                 let io = crate::types::Io { fmt: &self.session.format, lookup: &names, now: None };
                 io.input(ty, text).map_err(|e| place(e, at))?;

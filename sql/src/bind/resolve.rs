@@ -5,7 +5,7 @@ use super::Binder;
 use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{Expr, Offset};
-use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, Registry};
+use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// A function that fits a call by number of arguments: its argument types as called, with a
@@ -316,7 +316,18 @@ impl<'a> Binder<'a> {
                 Oid::ANYRANGE
                 | Oid::ANYCOMPATIBLERANGE
                 | Oid::ANYMULTIRANGE
-                | Oid::ANYCOMPATIBLEMULTIRANGE => Some(Registry::get().range(*have)?.element),
+                | Oid::ANYCOMPATIBLEMULTIRANGE => {
+                    let row = Registry::get().range(*have)?;
+                    let known = if is_any_family(*want) {
+                        &mut bindings.any_range
+                    } else {
+                        &mut bindings.compatible_range
+                    };
+                    if *known.get_or_insert(row) != row {
+                        return None;
+                    }
+                    Some(row.element)
+                }
                 Oid::ANYELEMENT
                 | Oid::ANYNONARRAY
                 | Oid::ANYENUM
@@ -356,12 +367,10 @@ impl<'a> Binder<'a> {
         match declared {
             Oid::ANYARRAY if element == Oid::ANYELEMENT => Some(Oid::ANYARRAY),
             Oid::ANYARRAY | Oid::ANYCOMPATIBLEARRAY => self.array_of(element),
-            Oid::ANYRANGE | Oid::ANYCOMPATIBLERANGE => {
-                Registry::get().range_over(element).map(|row| row.range)
-            }
-            Oid::ANYMULTIRANGE | Oid::ANYCOMPATIBLEMULTIRANGE => {
-                Registry::get().range_over(element).map(|row| row.multirange)
-            }
+            Oid::ANYRANGE => bindings.any_range.map(|row| row.range),
+            Oid::ANYMULTIRANGE => bindings.any_range.map(|row| row.multirange),
+            Oid::ANYCOMPATIBLERANGE => bindings.compatible_range.map(|row| row.range),
+            Oid::ANYCOMPATIBLEMULTIRANGE => bindings.compatible_range.map(|row| row.multirange),
             _ => Some(element),
         }
     }
@@ -405,6 +414,9 @@ impl<'a> Binder<'a> {
 pub(super) struct Bindings {
     any: Option<Oid>,
     compatible: Option<Oid>,
+    /// An element does not tell its range: there may be several over it.
+    any_range: Option<RangeRow>,
+    compatible_range: Option<RangeRow>,
 }
 
 impl<T: Clone> Candidate<T> {

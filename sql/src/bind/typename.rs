@@ -234,6 +234,7 @@ impl Binder<'_> {
             None if self.is_enum(oid) => ('E', false),
             None if self.element_of(oid).is_some() => ('A', false),
             None if self.catalog.is_row_type(oid) => ('C', false),
+            None if Registry::get().range(oid).is_some() => ('R', false),
             None => ('U', false),
         }
     }

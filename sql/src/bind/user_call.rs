@@ -4,8 +4,8 @@ use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::stored::Names;
-use super::{Binder, ParamTypes};
-use crate::catalog::{FunctionArg, FunctionDescriptor};
+use super::{Binder, ParamTypes, neutrally};
+use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Offset};
 use crate::parse;
 use crate::privilege::Privileges;
@@ -26,25 +26,33 @@ impl<'a> Binder<'a> {
     ) -> Vec<Candidate<&'a FunctionDescriptor>> {
         let catalog = self.catalog;
         let all = schemas.iter().flat_map(|schema| catalog.functions_named(*schema, name));
+        let functions = all.filter(|function| !function.is_procedure);
+        functions.filter_map(|function| self.as_called(function, count, variadic_array)).collect()
+    }
+
+    /// A function as called with so many arguments; `None`: it does not take them.
+    pub(super) fn as_called(
+        &self,
+        row: &'a FunctionDescriptor,
+        count: usize,
+        variadic_array: bool,
+    ) -> Option<Candidate<&'a FunctionDescriptor>> {
         let types =
             |args: &[FunctionArg]| args.iter().map(|arg| self.base_type(arg.ty).oid).collect::<Vec<_>>();
-        let candidate = |row: &'a FunctionDescriptor| {
-            if row.variadic && !variadic_array && count >= row.args.len() {
-                let mut args = types(&row.args);
-                let element = args.pop().and_then(|array| self.variadic_element(array))?;
-                let variadic = count - args.len();
-                args.extend(std::iter::repeat_n(element, variadic));
-                return Some(Candidate { row, args, variadic, defaulted: 0 });
-            }
-            let takes = row.args.get(count..).is_some_and(|rest| rest.iter().all(has_default));
-            (takes && row.variadic == variadic_array).then(|| Candidate {
-                row,
-                args: types(&row.args[..count]),
-                variadic: 0,
-                defaulted: row.args.len() - count,
-            })
-        };
-        all.filter(|function| !function.is_procedure).filter_map(candidate).collect()
+        if row.variadic && !variadic_array && count >= row.args.len() {
+            let mut args = types(&row.args);
+            let element = args.pop().and_then(|array| self.variadic_element(array))?;
+            let variadic = count - args.len();
+            args.extend(std::iter::repeat_n(element, variadic));
+            return Some(Candidate { row, args, variadic, defaulted: 0 });
+        }
+        let takes = row.args.get(count..).is_some_and(|rest| rest.iter().all(has_default));
+        (takes && row.variadic == variadic_array).then(|| Candidate {
+            row,
+            args: types(&row.args[..count]),
+            variadic: 0,
+            defaulted: row.args.len() - count,
+        })
     }
 
     pub(super) fn variadic_element(&self, array: Oid) -> Option<Oid> {
@@ -150,14 +158,20 @@ impl<'a> Binder<'a> {
             let message = "trigger functions can only be called as triggers";
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
+        if function.aggregate.is_some() {
+            let message = "aggregates cannot use named arguments";
+            return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
+        }
         let is_set = function.returns_set;
         if let Some(clause) = self.clause.refuses_sets().filter(|_| is_set) {
             let message = format!("set-returning functions are not allowed in {clause}");
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
         let given: Vec<Option<Expr>> = given.into_iter().collect();
-        let concrete = self.with_concrete_types(function, &given, at)?;
-        let (function, is_polymorphic) = (concrete.as_ref().unwrap_or(function), concrete.is_some());
+        let have: Vec<Oid> =
+            given.iter().map(|value| value.as_ref().map_or(Oid::UNKNOWN, |value| value.ty.oid)).collect();
+        let concrete = self.with_concrete_types(function, &have, at)?;
+        let function = concrete.as_ref().unwrap_or(function);
         // A definition shows the arguments that it gives.
         let is_shown = self.clause == Clause::Default && matches!(self.names, Names::Noted(_) | Names::Shown);
         let count = match given.iter().rposition(Option::is_some) {
@@ -173,8 +187,8 @@ impl<'a> Binder<'a> {
             });
         }
         self.note_function(at, function.oid);
-        // What a view keeps has to show the call, unless that has types of its own.
-        if matches!(self.names, Names::Current | Names::Kept(_)) || is_polymorphic && !is_shown {
+        // What a view keeps has to show the call.
+        if matches!(self.names, Names::Current | Names::Kept(_)) {
             // A definition is computed where no statement can run.
             let is_kept = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
@@ -200,19 +214,17 @@ impl<'a> Binder<'a> {
     }
 
     /// A polymorphic function as this call has it: with the types that the arguments have; `None` for any other function.
-    fn with_concrete_types(
+    pub(super) fn with_concrete_types(
         &self,
         function: &FunctionDescriptor,
-        given: &[Option<Expr>],
+        have: &[Oid],
         at: Offset,
     ) -> Result<Option<FunctionDescriptor>> {
         let declared = function.arg_types();
         if !declared.iter().any(|ty| is_polymorphic(*ty)) {
             return Ok(None);
         }
-        let have: Vec<Oid> =
-            given.iter().map(|value| value.as_ref().map_or(Oid::UNKNOWN, |value| value.ty.oid)).collect();
-        let bindings = self.polymorphic(&have, &declared).unwrap_or_default();
+        let bindings = self.polymorphic(have, &declared).unwrap_or_default();
         let concrete = |ty: &mut TypeRef| -> Result<()> {
             if !is_polymorphic(ty.oid) {
                 return Ok(());
@@ -253,8 +265,23 @@ impl<'a> Binder<'a> {
     }
 }
 
+/// A polymorphic function as it runs for arguments of those types; `None` for any other function.
+pub(crate) fn concrete_function(
+    catalog: &CatalogSnapshot,
+    function: &FunctionDescriptor,
+    types: &[Oid],
+) -> Result<Option<FunctionDescriptor>> {
+    if !function.args.iter().any(|arg| is_polymorphic(arg.ty.oid)) {
+        return Ok(None);
+    }
+    neutrally(catalog, None, |cx| {
+        Binder::new(catalog, cx.search_path, cx.session, cx.params, "")
+            .with_concrete_types(function, types, None)
+    })
+}
+
 /// Whether a value takes more than computing an expression.
-fn runs_statements(value: &Expr) -> bool {
+pub(super) fn runs_statements(value: &Expr) -> bool {
     rewrite::any(value, &|e| match &e.kind {
         ExprKind::Subquery(_) => true,
         ExprKind::Call { function, .. } => function.runs_statements(),

@@ -5,7 +5,9 @@
 //! `policy` and `trigger` have what a table is made of; `successor`: what it is to become.
 
 mod access;
+mod aggregate;
 mod cast;
+mod collation;
 mod column;
 mod constraint;
 mod extension;
@@ -22,7 +24,9 @@ mod types;
 mod view;
 
 pub use access::*;
+pub use aggregate::*;
 pub use cast::*;
+pub use collation::*;
 pub use column::*;
 pub use constraint::*;
 pub use extension::*;
@@ -55,6 +59,7 @@ pub enum Descriptor {
     Type(TypeDescriptor),
     Composite(CompositeDescriptor),
     Function(FunctionDescriptor),
+    Collation(CollationDescriptor),
     Extension(ExtensionDescriptor),
     Successor(SuccessorDescriptor),
 }
@@ -72,6 +77,7 @@ impl Descriptor {
             Descriptor::Type(d) => d.oid,
             Descriptor::Composite(d) => d.oid,
             Descriptor::Function(d) => d.oid,
+            Descriptor::Collation(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Successor(d) => d.oid,
         }
@@ -89,6 +95,7 @@ impl Descriptor {
             Descriptor::Type(d) => d.database,
             Descriptor::Composite(d) => d.database,
             Descriptor::Function(d) => d.database,
+            Descriptor::Collation(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Successor(d) => d.table.database,
         }
@@ -106,6 +113,7 @@ impl Descriptor {
             Descriptor::Type(d) => d.database = database,
             Descriptor::Composite(d) => d.database = database,
             Descriptor::Function(d) => d.database = database,
+            Descriptor::Collation(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Successor(d) => d.table.database = database,
         }
@@ -125,6 +133,7 @@ impl Descriptor {
             Descriptor::Type(d) => Some(d.schema),
             Descriptor::Composite(d) => Some(d.schema),
             Descriptor::Function(d) => Some(d.schema),
+            Descriptor::Collation(d) => Some(d.schema),
         }
     }
 
@@ -142,6 +151,7 @@ impl Descriptor {
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::Successor(_)
+            | Descriptor::Collation(_)
             | Descriptor::Extension(_) => None,
         }
     }
@@ -158,6 +168,7 @@ impl Descriptor {
             Descriptor::Type(d) => &d.name,
             Descriptor::Composite(d) => &d.name,
             Descriptor::Function(d) => &d.name,
+            Descriptor::Collation(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Successor(d) => &d.table.name,
         }

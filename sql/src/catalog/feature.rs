@@ -8,6 +8,7 @@
 use super::{CatalogSnapshot, Descriptor, Fires, TableDescriptor, Trigger, TriggerEvent};
 use crate::Oid;
 use crate::large_object::store as large_object;
+use crate::registry::RangeRow;
 use crate::table::has_nested_key;
 use crate::types::TypeRef;
 use std::sync::Arc;
@@ -79,6 +80,21 @@ pub const FEATURES: &[Feature] = &[
         name: "functions-with-a-session",
         is_in_format_1: false,
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
+    },
+    Feature {
+        name: "aggregates",
+        is_in_format_1: false,
+        is_in: |object, _| matches!(object, Descriptor::Function(function) if function.aggregate.is_some()),
+    },
+    Feature {
+        name: "collations",
+        is_in_format_1: false,
+        is_in: |object, _| matches!(object, Descriptor::Collation(_)),
+    },
+    Feature {
+        name: "range-types",
+        is_in_format_1: false,
+        is_in: |object, _| RangeRow::of_user(object.oid()).is_some(),
     },
     Feature {
         name: "casts",
@@ -230,6 +246,9 @@ mod tests {
             fields::<AclItem>(),
             fields::<DefaultAcl>(),
             fields::<UserCast>(),
+            fields::<CollationDescriptor>(),
+            fields::<UserAggregate>(),
+            fields::<AggregateMode>(),
             fields::<Membership>(),
             fields::<Column>(),
             fields::<CheckConstraint>(),

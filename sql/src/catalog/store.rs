@@ -290,6 +290,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Composite(d) => ("relation", d.schema),
         Descriptor::Type(d) => ("type", d.schema),
         Descriptor::Function(d) => ("function", d.schema),
+        Descriptor::Collation(d) => ("collation", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         // One a table.
         Descriptor::Successor(d) => ("successor", d.table.schema),

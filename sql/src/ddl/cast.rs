@@ -1,6 +1,6 @@
 //! CREATE CAST and DROP CAST.
 
-use super::{change, drop, rewrite, routine};
+use super::{change, drop, names, rewrite, routine};
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
 use crate::exec::ExecContext;
 use crate::parse::definition::{CastBy, CreateCast, RoutineKind};
@@ -44,19 +44,35 @@ pub(super) async fn drop(
     if_exists: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
+    match own(source, target, cx) {
+        Err(error) if error.code() == SqlState::UNDEFINED_OBJECT => names::missing(error, if_exists, cx),
+        found => remove(found?, cx).await,
+    }
+}
+
+pub(super) async fn comment(
+    source: &DataType,
+    target: &DataType,
+    text: Option<String>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let (oid, mut database) = (own(source, target, cx)?, own_database(cx)?);
+    if let Some(cast) = database.casts.iter_mut().find(|cast| cast.oid == oid) {
+        cast.comment = text;
+    }
+    change::replace(cx, Descriptor::Database(database)).await
+}
+
+/// The cast between two types, which the role may change.
+fn own(source: &DataType, target: &DataType, cx: &ExecContext<'_>) -> Result<Oid> {
     let source = rewrite::resolve_type(cx, source)?.oid;
     let target = rewrite::resolve_type(cx, target)?.oid;
-    let Some(cast) = cx.txn.catalog().snapshot().cast(source, target).map(|cast| cast.oid) else {
-        let (source, target) = (shown(source, cx), shown(target, cx));
-        let message = format!("cast from type {source} to type {target} does not exist");
-        if !if_exists {
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-        }
-        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping")));
-        return Ok(());
-    };
-    require_type(source, target, cx)?;
-    remove(cast, cx).await
+    let cast = cx.txn.catalog().snapshot().cast(source, target).ok_or_else(|| {
+        let message =
+            format!("cast from type {} to type {} does not exist", shown(source, cx), shown(target, cx));
+        SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+    })?;
+    require_type(source, target, cx).map(|()| cast.oid)
 }
 
 pub(super) async fn remove(cast: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -107,7 +123,7 @@ fn check_function(
         _ if !is_same(function.returns.oid, target) => {
             "return data type of cast function must match or be binary-coercible to target data type"
         }
-        _ if function.is_procedure => "cast function must be a normal function",
+        _ if function.kind() != 'f' => "cast function must be a normal function",
         _ if function.returns_set => "cast function must not return a set",
         _ => {
             let object = crate::privilege::Object::function(function);

@@ -1,7 +1,7 @@
 //! COMMENT ON.
 
 use super::names::{display, find, fold, no_relation, parts, table};
-use super::{change, composite, dependency, drop, role, routine, types};
+use super::{cast, change, collation, composite, dependency, drop, role, routine, types};
 use crate::catalog::{Column, Descriptor, TypeDefinition};
 use crate::exec::ExecContext;
 use crate::parse::definition::{CommentOn, ObjectKind};
@@ -43,6 +43,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
             descriptor
         }
         CommentOn::Constraint { name, on, domain } => constraint(name, on, *domain, text, cx)?,
+        CommentOn::Cast { source, target } => return cast::comment(source, target, text, cx).await,
         CommentOn::Routine { kind, name } => {
             let mut function = routine::existing(*kind, name, cx)?;
             function.comment = text;
@@ -87,6 +88,7 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Schema => catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned(),
         ObjectKind::Database => catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned(),
         ObjectKind::Extension => catalog.extension(&last()?).and_then(|e| catalog.get(e.oid)).cloned(),
+        ObjectKind::Collation => collation::find(name, cx)?,
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
             let found = types::find(name, cx)?;
@@ -123,6 +125,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Type(d) => &mut d.comment,
         Descriptor::Composite(d) => &mut d.comment,
         Descriptor::Function(d) => &mut d.comment,
+        Descriptor::Collation(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Successor(d) => &mut d.table.comment,
     }

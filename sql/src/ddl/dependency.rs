@@ -2,23 +2,23 @@
 //!
 //! An object that cannot be without another goes silently with it (a table's indexes); one that uses
 //! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
-//! on some objects, in the order in which it has to go.
+//! on some objects, in the order in which it has to go; `message` tells of it.
+
+mod message;
+
+pub(super) use message::{confirm, describe, kind_word, required_by};
 
 use super::stored::StoredText;
+use crate::Oid;
 use crate::bind::{bind_stored_expr, binds_stored, kept_function};
 use crate::catalog::{
     CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, UserCast, UserCastMethod,
 };
-use crate::exec::ExecContext;
 use crate::expr::domain_row;
 use crate::extension::{self, Known};
-use crate::kernels::text::quote_identifier;
-use crate::pgcatalog::{Names, class_of, class_shown, derived, function_shown};
-use crate::{Oid, SqlError, SqlState};
-use std::collections::HashSet;
-
-/// Lines of an error's detail; a note tells how many more there are.
-const MOST_LINES: usize = 100;
+use crate::pgcatalog::{class_of, derived};
+use crate::registry::RangeRow;
+use crate::types::TypeRef;
 
 /// Something that can be dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,7 +172,14 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                     users.for_each(|c| add(Object::Default(table.oid, c.number), Bond::Use));
                 }
             }
-            Some(Descriptor::Type(_)) => of_type(catalog, oid, &mut add),
+            Some(Descriptor::Type(_)) => {
+                of_type(catalog, oid, &mut add);
+                if let Some(row) = RangeRow::of_user(oid) {
+                    // Neither is without the other.
+                    add(Object::Whole(if oid == row.range { row.multirange } else { row.range }), Bond::Part);
+                }
+            }
+            Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
                 for table in tables(catalog) {
                     let users = table.triggers.iter().filter(|trigger| trigger.function == oid);
@@ -186,7 +193,9 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
             Some(Descriptor::Schema(_)) => {
                 let stands_alone = |object: &Descriptor| match object {
                     Descriptor::Index(_) => false,
-                    Descriptor::Function(function) => function.extension.is_none(),
+                    Descriptor::Function(function) => {
+                        function.extension.or(function.constructor_of).is_none()
+                    }
                     _ => true,
                 };
                 for object in catalog.objects() {
@@ -303,7 +312,12 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)
     for object in catalog.objects() {
         match &**object {
             Descriptor::Type(other) => {
-                if matches!(&other.definition, TypeDefinition::Domain(domain) if uses(domain.base.oid)) {
+                let base = match &other.definition {
+                    TypeDefinition::Domain(domain) => Some(domain.base.oid),
+                    TypeDefinition::Range { .. } => RangeRow::of_user(other.oid).map(|row| row.element),
+                    TypeDefinition::Enum { .. } | TypeDefinition::Multirange => None,
+                };
+                if base.is_some_and(uses) {
                     add(Object::Whole(other.oid), Bond::Use);
                 }
             }
@@ -311,10 +325,11 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)
                 let users = other.columns.iter().filter(|c| !c.dropped && uses(c.ty.oid));
                 users.for_each(|c| add(Object::Column(other.oid, c.number), Bond::Use));
             }
-            Descriptor::Function(function)
-                if uses(function.returns.oid) || function.args.iter().any(|arg| uses(arg.ty.oid)) =>
-            {
-                add(Object::Whole(function.oid), Bond::Use);
+            Descriptor::Function(function) if function.types().any(uses) => {
+                add(
+                    Object::Whole(function.oid),
+                    if function.constructor_of.is_some() { Bond::Part } else { Bond::Use },
+                );
             }
             _ => {}
         }
@@ -341,8 +356,21 @@ fn of_class(catalog: &CatalogSnapshot, class: Oid, add: &mut dyn FnMut(Object, B
     }
 }
 
-/// What calls a function in an expression that it keeps.
+/// What is made of a function, or calls it in an expression that it keeps.
 fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let is_made_of = |object: &Descriptor| match object {
+        Descriptor::Function(function) => {
+            function.aggregate.iter().any(|it| it.functions().any(|part| part == oid))
+        }
+        Descriptor::Type(ty) => {
+            matches!(ty.definition, TypeDefinition::Range { difference, .. } if difference == Some(oid))
+        }
+        _ => false,
+    };
+    catalog
+        .objects()
+        .filter(|object| is_made_of(object))
+        .for_each(|user| add(Object::Whole(user.oid()), Bond::Use));
     let name = kept_function(oid);
     of_texts(catalog, &|text, _| text.contains(&name), add);
 }
@@ -356,6 +384,46 @@ fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object,
             add(Object::Whole(view), Bond::Use);
         }
     }
+    of_name(catalog, oid, add);
+}
+
+/// What is sorted under a collation.
+fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let is_under = |ty: TypeRef| ty.collation == oid;
+    for object in catalog.objects() {
+        let whole = object.oid();
+        let uses = match &**object {
+            Descriptor::Table(_) | Descriptor::Composite(_) => {
+                let columns = catalog.row_columns(derived::row_type(whole)).unwrap_or_default().iter();
+                columns
+                    .filter(|c| !c.dropped && is_under(c.ty))
+                    .for_each(|c| add(Object::Column(whole, c.number), Bond::Use));
+                false
+            }
+            Descriptor::Index(index) => index.columns.iter().any(|column| column.collation == oid),
+            _ => catalog.domain(whole).is_some_and(|domain| is_under(domain.base)),
+        };
+        if uses {
+            add(Object::Whole(whole), Bond::Use);
+        }
+    }
+    let views =
+        stored_queries(catalog).filter(|(_, query)| query.types.iter().any(|(_, named)| *named == oid));
+    views.for_each(|(view, _)| add(Object::Whole(view), Bond::Use));
+    of_name(catalog, oid, add);
+}
+
+/// Whether a kept expression finds an object by its name.
+pub(super) fn is_named_in_expressions(catalog: &CatalogSnapshot, oid: Oid) -> bool {
+    let mut is_named = false;
+    of_name(catalog, oid, &mut |_, _| is_named = true);
+    is_named
+}
+
+/// What keeps an expression that means nothing without an object.
+fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let mut without = catalog.clone();
+    without.remove(oid);
     let binds = |catalog: &CatalogSnapshot, text: &str, table: Option<&TableDescriptor>| {
         bind_stored_expr(catalog, text, table, None).is_ok()
     };
@@ -466,161 +534,4 @@ fn of_column(catalog: &CatalogSnapshot, table: Oid, number: i16, add: &mut dyn F
     {
         add(Object::Constraint(child, key), Bond::Use);
     }
-}
-
-/// An object as messages name it.
-pub(super) fn describe(names: &Names<'_>, object: Object) -> String {
-    let relation = |oid| names.relation_shown(oid).unwrap_or_default();
-    let column = |table: Oid, number: i16| {
-        let columns = names.catalog.row_columns(derived::row_type(table)).unwrap_or_default();
-        let column = columns.iter().find(|c| c.number == number).map_or("", |c| &c.name);
-        let of = if names.catalog.composite(table).is_some() { "composite type" } else { "table" };
-        format!("column {column} of {of} {}", relation(table))
-    };
-    match object {
-        Object::Whole(oid) => match names.catalog.get(oid).map(|d| &**d) {
-            Some(Descriptor::Schema(schema)) => format!("schema {}", quote_identifier(&schema.name)),
-            Some(Descriptor::Type(_)) => format!("type {}", names.format_type(oid, -1)),
-            Some(Descriptor::Composite(_)) => {
-                format!("type {}", names.format_type(derived::row_type(oid), -1))
-            }
-            Some(Descriptor::Function(function)) => {
-                let types = function.args.iter().map(|arg| names.format_type(arg.ty.oid, -1));
-                let types = types.collect::<Vec<_>>().join(",");
-                format!("function {}({types})", function_shown(names, function))
-            }
-            Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
-            Some(descriptor) => format!("{} {}", kind_word(descriptor), relation(oid)),
-            None => class_shown(names, oid).unwrap_or_else(|| format!("type {}", names.format_type(oid, -1))),
-        },
-        Object::Trigger(table, oid) => {
-            let trigger = names.catalog.table(table).and_then(|t| t.triggers.iter().find(|t| t.oid == oid));
-            let name = trigger.map_or_else(String::new, |t| quote_identifier(&t.name));
-            format!("trigger {name} on table {}", relation(table))
-        }
-        Object::Cast(oid) => {
-            let cast = names.catalog.casts().iter().find(|cast| cast.oid == oid);
-            cast.map_or_else(String::new, |cast| {
-                let shown = |ty| names.format_type(ty, -1);
-                format!("cast from {} to {}", shown(cast.source), shown(cast.target))
-            })
-        }
-        Object::Policy(table, oid) => {
-            let policies = names.catalog.table(table).map(|table| &table.row_security.policies);
-            let policy = policies.into_iter().flatten().find(|policy| policy.oid == oid);
-            let name = policy.map_or_else(String::new, |policy| quote_identifier(&policy.name));
-            format!("policy {name} on table {}", relation(table))
-        }
-        Object::Column(table, number) => column(table, number),
-        Object::Default(table, number) => format!("default value for {}", column(table, number)),
-        Object::Constraint(ty, oid) if names.catalog.domain(ty).is_some() => {
-            let checks = names.catalog.domain(ty).map(|domain| &domain.checks);
-            let check = checks.into_iter().flatten().find(|check| check.oid == oid);
-            format!("constraint {}", check.map_or_else(String::new, |check| quote_identifier(&check.name)))
-        }
-        Object::Constraint(table, oid) => {
-            let name = names.catalog.table(table).and_then(|t| {
-                let keys = t.foreign_keys.iter().map(|k| (k.oid, &k.name));
-                keys.chain(t.checks.iter().map(|c| (c.oid, &c.name))).find(|(found, _)| *found == oid)
-            });
-            let name = name.map_or_else(String::new, |(_, name)| quote_identifier(name));
-            format!("constraint {name} on table {}", relation(table))
-        }
-    }
-}
-
-/// The kind of a relation.
-pub(super) fn kind_word(descriptor: &Descriptor) -> &'static str {
-    match descriptor {
-        Descriptor::Table(table) if table.materialized.is_some() => "materialized view",
-        Descriptor::Table(_) | Descriptor::Successor(_) => "table",
-        Descriptor::Sequence(_) => "sequence",
-        Descriptor::View(_) => "view",
-        Descriptor::Index(_) => "index",
-        Descriptor::Type(_) | Descriptor::Composite(_) => "type",
-        Descriptor::Schema(_) => "schema",
-        Descriptor::Function(_) => "function",
-        Descriptor::Extension(_) => "extension",
-        Descriptor::Role(_) => "role",
-        Descriptor::Database(_) => "database",
-    }
-}
-
-/// 2BP01 when users of the objects are left, or the notice of what CASCADE takes along.
-pub(super) fn confirm(
-    cx: &mut ExecContext<'_>,
-    asked: &[Object],
-    all: &[Dependent],
-    cascade: bool,
-) -> crate::Result<()> {
-    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    // PostgreSQL tells of what was found last first.
-    let users = all.iter().rev().filter(|d| d.bond == Bond::Use && d.on.is_some());
-    let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
-    // What is part of an object that goes is not worth a word.
-    let is_told = |object: Object| match object {
-        Object::Column(of, _) | Object::Constraint(of, _) => !whole.contains(&of),
-        _ => true,
-    };
-    let users = users.filter(|d| !asked.contains(&d.object) && is_told(d.object));
-    let users: Vec<&Dependent> = users.collect();
-    if users.is_empty() {
-        return Ok(());
-    }
-    if cascade {
-        let lines = users.iter().map(|d| format!("drop cascades to {}", describe(&names, d.object)));
-        let notice = match users.len() {
-            1 => SqlError::new(SqlState::SUCCESSFUL_COMPLETION, lines.collect::<String>()),
-            count => SqlError::new(
-                SqlState::SUCCESSFUL_COMPLETION,
-                format!("drop cascades to {count} other objects"),
-            )
-            .with_detail(listed(lines)),
-        };
-        cx.notice(notice);
-        return Ok(());
-    }
-    let line = |d: &&Dependent| {
-        let on = match d.on {
-            Some(on) => type_used(&names, d.object, on).unwrap_or_else(|| describe(&names, on)),
-            None => String::new(),
-        };
-        format!("{} depends on {on}", describe(&names, d.object))
-    };
-    let message = match asked {
-        [one] => {
-            let asked = constraint_of(&names, *one).unwrap_or_else(|| describe(&names, *one));
-            format!("cannot drop {asked} because other objects depend on it")
-        }
-        _ => "cannot drop desired object(s) because other objects depend on them".to_owned(),
-    };
-    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
-        .with_detail(listed(users.iter().map(line)))
-        .with_hint("Use DROP ... CASCADE to drop the dependent objects too."))
-}
-
-/// The type through which a column uses an object: an array type, or the row type of a table.
-fn type_used(names: &Names<'_>, user: Object, on: Object) -> Option<String> {
-    let (Object::Column(relation, number), Object::Whole(used)) = (user, on) else { return None };
-    let ty = column_type(names.catalog, relation, number)?;
-    let uses = ty == used || ty == derived::row_type(used) || through_array(names.catalog, user, on);
-    uses.then(|| format!("type {}", names.format_type(ty, -1)))
-}
-
-/// The constraint that an index stands for: only the constraint can be dropped.
-fn constraint_of(names: &Names<'_>, object: Object) -> Option<String> {
-    let Object::Whole(oid) = object else { return None };
-    let index = names.catalog.index(oid).filter(|index| index.constraint != Oid::NONE)?;
-    let table = names.relation_shown(index.table)?;
-    Some(format!("constraint {} on table {table}", quote_identifier(&index.name)))
-}
-
-fn listed(lines: impl ExactSizeIterator<Item = String>) -> String {
-    let more = lines.len().saturating_sub(MOST_LINES);
-    let mut shown: Vec<String> = lines.take(MOST_LINES).collect();
-    if more > 0 {
-        let objects = if more == 1 { "object" } else { "objects" };
-        shown.push(format!("and {more} other {objects} (see server log for list)"));
-    }
-    shown.join("\n")
 }

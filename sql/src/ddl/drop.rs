@@ -2,12 +2,14 @@
 
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
-use super::{change, composite, database, index, partition, types};
+use super::{change, collation, composite, database, index, partition, types};
+use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::extension::PLPGSQL;
 use crate::parse::definition::ObjectKind;
 use crate::privilege::member::has_rights_of;
+use crate::registry::RangeRow;
 use crate::table::storage_of;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -91,6 +93,7 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         return error;
     }
     let code = match kind {
+        ObjectKind::Collation => return no_collation(&display(name)),
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
         ObjectKind::Type | ObjectKind::Domain | ObjectKind::Index | ObjectKind::Extension => {
@@ -107,6 +110,7 @@ fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<O
     match kind {
         ObjectKind::Schema => Ok(catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned()),
         ObjectKind::Extension => extension(&last()?, catalog),
+        ObjectKind::Collation => collation::find(name, cx),
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
         ObjectKind::Database => Ok(catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned()),
         ObjectKind::Type | ObjectKind::Domain => {
@@ -150,6 +154,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Role(_) => ObjectKind::Role,
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
+        Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) => ObjectKind::Extension,
     }
 }
@@ -183,6 +188,10 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
                 .with_hint(format!("You can drop constraint {name} on table {table} instead.")))
         }
         Descriptor::Sequence(sequence) => refuse_identity(catalog, sequence),
+        Descriptor::Type(ty) => match RangeRow::of_user(ty.oid).filter(|row| row.multirange == ty.oid) {
+            Some(row) => Err(dependency::required_by(ty.oid, row.range, cx)),
+            None => Ok(()),
+        },
         _ => Ok(()),
     }
 }
@@ -208,6 +217,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Composite(d) => d.owner,
         Descriptor::Database(d) => d.owner,
         Descriptor::Function(d) => d.owner,
+        Descriptor::Collation(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Role(_) => Oid::NONE,

@@ -2,10 +2,12 @@
 
 use super::names::{self, display, fold, parts};
 use super::{change, rewrite, routine, stored, temporary};
+use crate::bind::{SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor, FunctionLanguage};
 use crate::exec::ExecContext;
 use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
 use crate::plpgsql::{self, Variables};
+use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -13,23 +15,37 @@ use sqlparser::ast::{DataType, ObjectName};
 
 pub(super) async fn create(create: &CreateFunction, cx: &mut ExecContext<'_>) -> Result<()> {
     let (schema, name) = temporary::target(&create.name, false, cx).await?;
-    let mut function = described(create, schema, name, cx)?;
+    let function = described(create, schema, name, cx)?;
+    add(function, create.or_replace, cx).await
+}
+
+/// Gives a new function its OID, or puts it in the place of the one with its name and arguments.
+pub(super) async fn add(
+    mut function: FunctionDescriptor,
+    or_replace: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let types = function.arg_types();
     let catalog = cx.txn.catalog().snapshot();
-    let existing = catalog.functions_named(schema, &function.name).find(|f| f.arg_types() == types).cloned();
+    let existing =
+        catalog.functions_named(function.schema, &function.name).find(|f| f.arg_types() == types).cloned();
     let Some(existing) = existing else {
         function.oid = cx.node.next_oid().await?;
         return change::create(cx, Descriptor::Function(function)).await;
     };
-    if !create.or_replace {
+    if !or_replace {
         let message = format!("function \"{}\" already exists with same argument types", function.name);
         return Err(SqlError::new(SqlState::DUPLICATE_FUNCTION, message));
     }
     change::require_owner(cx, "function", &existing.name, existing.owner)?;
-    if existing.is_procedure != function.is_procedure {
-        let kind = if existing.is_procedure { "procedure" } else { "function" };
+    if existing.kind() != function.kind() {
+        let kind = match existing.kind() {
+            'p' => "a procedure",
+            'a' => "an aggregate function",
+            _ => "a function",
+        };
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot change routine kind")
-            .with_detail(format!("\"{}\" is a {kind}.", existing.name)));
+            .with_detail(format!("\"{}\" is {kind}.", existing.name)));
     }
     refuse_other_face(&existing, &function, cx)?;
     function.oid = existing.oid;
@@ -58,7 +74,11 @@ fn refuse_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &Ex
     };
     let names = crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let types: Vec<String> = new.arg_types().iter().map(|ty| names.format_type(*ty, -1)).collect();
-    let word = if new.is_procedure { "PROCEDURE" } else { "FUNCTION" };
+    let word = match new.kind() {
+        'p' => "PROCEDURE",
+        'a' => "AGGREGATE",
+        _ => "FUNCTION",
+    };
     let hint = format!("Use DROP {word} {}({}) first.", new.name, types.join(","));
     Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message).with_hint(hint))
 }
@@ -72,7 +92,7 @@ pub(super) fn described(
 ) -> Result<FunctionDescriptor> {
     let given = create.args.iter().filter(|arg| arg.mode != ArgumentMode::Out);
     let args = given.map(|arg| argument(arg, cx)).collect::<Result<Vec<_>>>()?;
-    let variadic = is_variadic(create, cx)?;
+    let variadic = is_variadic(&create.args, create.is_procedure, cx)?;
     refuse_same_names(&create.args)?;
     if args.windows(2).any(|pair| pair[0].default.is_some() && pair[1].default.is_none()) {
         let message = "input parameters after one with a default value must also have defaults";
@@ -96,31 +116,14 @@ pub(super) fn described(
     // A body that cannot run is refused here, as far as its text tells.
     plpgsql::parse_function(create.language, &create.body)?;
     let mut function = FunctionDescriptor {
-        oid: Oid::NONE,
-        database: cx.info.database,
-        name,
         is_procedure: create.is_procedure,
-        schema,
-        owner: cx.info.role,
-        args,
         variadic,
-        returns,
         returns_set: matches!(create.returns, Some(Returned::SetOf(_) | Returned::Table(_))),
         columns,
         language: create.language,
-        body: create.body.clone(),
-        strict: false,
         volatility: 'v',
-        for_owner: false,
-        settings: vec![],
-        leakproof: false,
-        parallel: None,
         cost: None,
-        rows: None,
-        depends_on: vec![],
-        extension: None,
-        acl: None,
-        comment: None,
+        ..internal((schema, name), args, returns, &create.body, cx)
     };
     routine::take_over(&create.options, &mut function, cx)?;
     // The body could not run either.
@@ -128,20 +131,68 @@ pub(super) fn described(
     Ok(function)
 }
 
+/// An immutable function whose work the server does, without its OID.
+pub(super) fn internal(
+    (schema, name): (Oid, String),
+    args: Vec<FunctionArg>,
+    returns: TypeRef,
+    body: &str,
+    cx: &ExecContext<'_>,
+) -> FunctionDescriptor {
+    FunctionDescriptor {
+        oid: Oid::NONE,
+        database: cx.info.database,
+        name,
+        is_procedure: false,
+        schema,
+        owner: cx.info.role,
+        args,
+        variadic: false,
+        returns,
+        returns_set: false,
+        columns: vec![],
+        language: FunctionLanguage::Internal,
+        body: body.to_owned(),
+        strict: false,
+        volatility: 'i',
+        for_owner: false,
+        settings: vec![],
+        leakproof: false,
+        parallel: None,
+        cost: Some(1.0),
+        rows: None,
+        depends_on: vec![],
+        extension: None,
+        constructor_of: None,
+        aggregate: None,
+        acl: None,
+        comment: None,
+    }
+}
+
+/// The function, PostgreSQL's or the user's, that a definition names for arguments of those types.
+pub(super) fn support(name: &ObjectName, args: &[Oid], cx: &ExecContext<'_>) -> Result<SupportFunction> {
+    let (schema, own) = names::qualified(parts(name)?, cx)?;
+    let schema = schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
+    let found = rewrite::with_binder(cx, |bind_cx| support_function(bind_cx, schema, &own, args))?;
+    require_execute(cx.txn.catalog().snapshot(), cx.info.role, found.oid)?;
+    Ok(found)
+}
+
 /// Whether the last argument takes the elements of an array. 42P13 for one that is no array, or not the last.
-fn is_variadic(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<bool> {
-    let Some(at) = create.args.iter().position(|arg| arg.mode == ArgumentMode::Variadic) else {
+pub(super) fn is_variadic(args: &[Argument], is_procedure: bool, cx: &ExecContext<'_>) -> Result<bool> {
+    let Some(at) = args.iter().position(|arg| arg.mode == ArgumentMode::Variadic) else {
         return Ok(false);
     };
     let refused = |message| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
-    let mut behind = create.args[at + 1..].iter();
+    let mut behind = args[at + 1..].iter();
     if behind.clone().any(|arg| arg.mode != ArgumentMode::Out) {
         return refused("VARIADIC parameter must be the last input parameter");
     }
-    if create.is_procedure && behind.next().is_some() {
+    if is_procedure && behind.next().is_some() {
         return refused("VARIADIC parameter must be the last parameter");
     }
-    let ty = rewrite::resolve_type(cx, &create.args[at].ty)?.oid;
+    let ty = rewrite::resolve_type(cx, &args[at].ty)?.oid;
     let is_array = matches!(ty, Oid::ANYARRAY | Oid::ANYCOMPATIBLEARRAY)
         || Registry::get().array_element(ty).is_some()
         || cx.txn.catalog().snapshot().user_array_element(ty).is_some();
@@ -213,7 +264,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
     Ok(of_columns)
 }
 
-fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
+pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
     let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), rewrite::resolve_type(cx, &arg.ty)?);
     let default = arg.default.as_ref().map(|default| stored::kept_text(cx, default.to_string(), None));
     if let Some(text) = &default {

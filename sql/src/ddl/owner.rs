@@ -75,8 +75,16 @@ fn owner_mut(object: &mut Descriptor) -> Option<&mut Oid> {
         Descriptor::Type(d) => Some(&mut d.owner),
         Descriptor::Composite(d) => Some(&mut d.owner),
         Descriptor::Function(d) => Some(&mut d.owner),
+        Descriptor::Collation(d) => Some(&mut d.owner),
         Descriptor::Extension(d) => Some(&mut d.owner),
         Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
+    }
+}
+
+fn is_owned_by(object: &Descriptor, roles: &[Oid]) -> bool {
+    match object {
+        Descriptor::Collation(collation) => roles.contains(&collation.owner),
+        other => Object::of(other).is_some_and(|found| roles.contains(&found.owner)),
     }
 }
 
@@ -119,7 +127,7 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
     let new = role::resolve(to, cx)?;
     require_rights(new, cx, "reassign")?;
     for object in all(cx.txn.catalog().snapshot()) {
-        if Object::of(&object).is_some_and(|o| owners.contains(&o.owner)) {
+        if is_owned_by(&object, &owners) {
             let mut object = Descriptor::clone(&object);
             replace_owner(&mut object, new);
             change::replace(cx, object).await?;
@@ -133,8 +141,7 @@ pub(super) async fn drop_owned(names: &[RoleName], cascade: bool, cx: &mut ExecC
     let owners = owners(names, cx, "drop")?;
     let all = all(cx.txn.catalog().snapshot());
     let is_owned = |object: &&Arc<Descriptor>| {
-        !matches!(***object, Descriptor::Database(_))
-            && Object::of(object).is_some_and(|found| owners.contains(&found.owner))
+        !matches!(***object, Descriptor::Database(_)) && is_owned_by(object, &owners)
     };
     let owned: Vec<_> =
         all.iter().filter(is_owned).map(|object| dependency::Object::Whole(object.oid())).collect();
@@ -250,6 +257,9 @@ pub(super) async fn refuse_dependents(role: &RoleDescriptor, cx: &mut ExecContex
 /// What ties a role to an object: ownership, privileges, policies, default privileges.
 fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &SessionInfo) -> Vec<String> {
     let mut lines = vec![];
+    if matches!(object, Descriptor::Collation(collation) if collation.owner == role) {
+        lines.push(format!("owner of collation {}", object.name()));
+    }
     let Some(found) = Object::of(object) else { return lines };
     let names = Names { catalog, session };
     let name = names.relation_shown(object.oid()).unwrap_or_else(|| object.name().to_owned());

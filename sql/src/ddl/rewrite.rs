@@ -41,9 +41,7 @@ pub(super) fn collated(
     collation: Option<&sqlparser::ast::ObjectName>,
 ) -> Result<TypeRef> {
     let Some(collation) = collation else { return Ok(ty) };
-    let catalog = cx.txn.catalog().snapshot();
-    let label = crate::pgcatalog::Names { catalog, session: cx.info }.format_type(ty.oid, -1);
-    let under = crate::bind::collated(catalog.base_type(ty), &label, collation)?;
+    let under = with_binder(cx, |bind_cx| crate::bind::collated(bind_cx, ty, collation))?;
     Ok(TypeRef { collation: under.collation, ..ty })
 }
 

@@ -1,6 +1,6 @@
 //! ALTER and DROP of functions and procedures.
 
-use super::dependency::Object;
+use super::dependency::{Object, required_by};
 use super::names::{display, fold, new_schema, parts};
 use super::{change, drop, extension, function, owner, rewrite, setting};
 use crate::catalog::{Descriptor, FunctionDescriptor};
@@ -26,6 +26,7 @@ pub(super) async fn alter(
             return owner::hand_over(Descriptor::Function(routine), role, cx).await;
         }
         RoutineAction::Shared(_) => return Err(SqlError::internal("an action of tables on a routine")),
+        RoutineAction::Options(_) if routine.aggregate.is_some() => return Err(is_aggregate(name)),
         RoutineAction::Options(options) => {
             take_over(options, &mut routine, cx)?;
             return change::replace(cx, Descriptor::Function(routine)).await;
@@ -85,6 +86,9 @@ pub(super) async fn drop(
     let mut found = vec![];
     for name in routines {
         match find(kind, name, cx)? {
+            Some(routine) if routine.aggregate.is_some() && kind == RoutineKind::Function => {
+                return Err(is_aggregate(name).with_hint("Use DROP AGGREGATE to drop aggregate functions."));
+            }
             Some(routine) => {
                 refuse_member(&routine, cx)?;
                 found.push(Object::Whole(routine.oid));
@@ -103,10 +107,17 @@ pub(super) async fn drop(
     drop::with_dependents(&found, cascade, cx).await
 }
 
-/// 2BP01 for a function that an extension has made.
+fn is_aggregate(name: &RoutineName) -> SqlError {
+    SqlError::new(
+        SqlState::WRONG_OBJECT_TYPE,
+        format!("\"{}\" is an aggregate function", display(&name.name)),
+    )
+}
+
+/// 2BP01 for a function that a range type or an extension has made.
 fn refuse_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
-    let extension = routine.extension.and_then(|oid| cx.txn.catalog().snapshot().get(oid));
-    extension.map_or(Ok(()), |extension| Err(required(&signature(routine, cx), extension.name())))
+    let whole = routine.constructor_of.or(routine.extension);
+    whole.map_or(Ok(()), |whole| Err(required_by(routine.oid, whole, cx)))
 }
 
 /// The same for one that is among an extension's rows.
@@ -136,10 +147,14 @@ fn find(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> Result<O
     let fits = match kind {
         RoutineKind::Function => !found.is_procedure,
         RoutineKind::Procedure => found.is_procedure,
+        RoutineKind::Aggregate => found.aggregate.is_some(),
         RoutineKind::Any => true,
     };
     if !fits && name.args.is_some() {
-        let message = format!("{} is not a {}", signature(&found, cx), kind.word());
+        let message = match kind {
+            RoutineKind::Aggregate => format!("function {} is not an aggregate", signature(&found, cx)),
+            _ => format!("{} is not a {}", signature(&found, cx), kind.word()),
+        };
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
     Ok(Some(found).filter(|_| fits))

@@ -44,19 +44,31 @@ fn check_label(label: &str) -> Result<()> {
 }
 
 async fn add(name: &ObjectName, definition: TypeDefinition, cx: &mut ExecContext<'_>) -> Result<()> {
-    let (schema, name) = temporary::target(name, false, cx).await?;
+    let place = temporary::target(name, false, cx).await?;
+    add_at(place, cx.node.next_oid().await?, definition, cx).await.map(|_| ())
+}
+
+/// Adds a type; the OID of its array type.
+pub(super) async fn add_at(
+    (schema, name): (Oid, String),
+    oid: Oid,
+    definition: TypeDefinition,
+    cx: &mut ExecContext<'_>,
+) -> Result<Oid> {
+    let (database, owner, array_oid) = (cx.info.database, cx.info.role, cx.node.next_oid().await?);
     let ty = TypeDescriptor {
-        oid: cx.node.next_oid().await?,
-        database: cx.info.database,
+        oid,
+        database,
         name,
         schema,
-        owner: cx.info.role,
-        array_oid: cx.node.next_oid().await?,
+        owner,
+        array_oid,
         definition,
         acl: None,
         comment: None,
     };
-    change::create(cx, Descriptor::Type(ty)).await
+    change::create(cx, Descriptor::Type(ty)).await?;
+    Ok(array_oid)
 }
 
 pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_>) -> Result<()> {

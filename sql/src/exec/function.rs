@@ -1,14 +1,16 @@
 //! Calling functions of the user.
 
 use super::{ExecContext, MayEnd, Progress, RowSink, inner};
+use crate::bind::concrete_function;
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor, FunctionLanguage};
 use crate::expr::EvalContext;
-use crate::kernels::CallContext;
 use crate::kernels::system::sequence_of;
+use crate::kernels::{self, CallContext};
 use crate::plan::{CallPlan, Plan};
 use crate::plpgsql::{self, Answer, Block, Returned, Variables};
 use crate::privilege::Privileges;
 use crate::privilege::need::require_sequence;
+use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState, large_object, saga};
 use parking_lot::Mutex;
@@ -55,15 +57,17 @@ pub(super) async fn run(
     let info = cx.info.clone();
     let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
     let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
-    for value in call_function(call.function, args, cx).await? {
+    for value in call_function(call.function, &call.types, args, cx).await? {
         sink.row(&[value])?;
     }
     Ok(Progress::Done("SELECT 1".to_owned()))
 }
 
-/// Runs a function for arguments of its declared types: one answer, unless it returns a set.
+/// Runs a function for arguments of its declared types: one answer, unless it returns a set. `types` are the arguments',
+/// which a polymorphic function goes by.
 pub(crate) async fn call_function(
     function: Oid,
+    types: &[Oid],
     args: Vec<Datum>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Vec<Datum>> {
@@ -88,10 +92,18 @@ pub(crate) async fn call_function(
     if function.strict && args.iter().any(Datum::is_null) {
         return Ok(if function.returns_set { vec![] } else { vec![Datum::Null] });
     }
+    if let Some(result) = function.constructor_of {
+        let kernel =
+            Registry::get().range_constructor(&function.body).and_then(|own| kernels::scalar(own.oid));
+        let kernel = kernel.ok_or_else(|| SqlError::internal("a constructor without a kernel"))?;
+        return Ok(vec![kernel(&CallContext { result, ..cx.call() }, &args)?]);
+    }
+    let concrete = concrete_function(&catalog, function, types)?;
+    let function = concrete.as_ref().unwrap_or(function);
     let body = cx.node.functions.of(function)?;
     let mut variables = match function.language {
         FunctionLanguage::PlPgSql => Variables::default(),
-        FunctionLanguage::Sql => Variables::of_sql(),
+        FunctionLanguage::Sql | FunctionLanguage::Internal => Variables::of_sql(),
     };
     for (arg, value) in function.args.iter().zip(args) {
         variables.add_declared(&arg.name, plpgsql::declared_type(&catalog, arg.ty), value);
@@ -178,7 +190,7 @@ fn answer(function: &FunctionDescriptor, catalog: &CatalogSnapshot) -> Answer {
     };
     let variables = match function.language {
         FunctionLanguage::PlPgSql => function.columns.iter().map(|column| column.name.clone()).collect(),
-        FunctionLanguage::Sql => vec![],
+        FunctionLanguage::Sql | FunctionLanguage::Internal => vec![],
     };
     Answer { ty, row, variables, is_set: function.returns_set }
 }

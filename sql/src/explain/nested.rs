@@ -35,7 +35,8 @@ pub(super) fn nested(
         node = unique(query, node, &text);
     }
     if !nested.order.is_empty() {
-        node = sorted(&query.order_by, node, &text);
+        let names = Names { catalog: &explain.plan.catalog, session: cx.info };
+        node = sorted(&query.order_by, node, &names, &text);
     }
     if !nested.distinct_on.is_empty() {
         let estimate = node.estimate;
@@ -159,7 +160,7 @@ fn grouped(query: &Query, input: Node, text: &dyn Fn(&Expr) -> String) -> Node {
     node.over(input)
 }
 
-fn sorted(keys: &[SortKey], input: Node, text: &dyn Fn(&Expr) -> String) -> Node {
+fn sorted(keys: &[SortKey], input: Node, names: &Names<'_>, text: &dyn Fn(&Expr) -> String) -> Node {
     let key = |key: &SortKey| {
         let way = match (key.descending, key.nulls_first) {
             (false, false) => "",
@@ -167,8 +168,8 @@ fn sorted(keys: &[SortKey], input: Node, text: &dyn Fn(&Expr) -> String) -> Node
             (true, true) => " DESC",
             (true, false) => " DESC NULLS LAST",
         };
-        let under = key.collation().and_then(|oid| Registry::get().collation(oid));
-        let under = under.map_or_else(String::new, |row| format!(" COLLATE {}", quote_identifier(row.name)));
+        let under = key.collation().and_then(|oid| names.collation_shown(oid));
+        let under = under.map_or_else(String::new, |name| format!(" COLLATE {name}"));
         format!("{}{under}{way}", text(key.value()))
     };
     let mut node = Node::new("Sort");

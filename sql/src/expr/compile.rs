@@ -113,7 +113,8 @@ impl Compiler<'_> {
 
     fn call(&self, function: Oid, args: &[Expr], whole: &Expr) -> Result<Node> {
         if function.runs_statements() {
-            return Ok(Node::User { function, args: self.all(args)? });
+            let types = args.iter().map(|arg| arg.ty.oid).collect();
+            return Ok(Node::User { function, types, args: self.all(args)? });
         }
         let callee = callee(function, args, whole.ty.oid).map_err(|e| match whole.at {
             Some(at) => e.at(at),

@@ -55,6 +55,7 @@ pub(super) enum Node {
     /// A function of the user.
     User {
         function: Oid,
+        types: Box<[Oid]>,
         args: Vec<Node>,
     },
     /// Binary call on values that are not null: the common shape of comparisons and arithmetic.
@@ -211,9 +212,9 @@ impl Evaluation<'_, '_> {
                 callee.invoke(self.cx, &args)
             }
             Node::Call { callee, args } => self.call(callee, &self.all(args, operand)?),
-            Node::User { function, args } => {
+            Node::User { function, types, args } => {
                 let args = self.all(args, operand)?;
-                Ok(self.cx.call.answers(*function, &args)?.pop().unwrap_or(Datum::Null))
+                Ok(self.cx.call.answers(*function, types, &args)?.pop().unwrap_or(Datum::Null))
             }
             Node::Spread { callee, args, null_is_empty } => {
                 self.spread(callee, self.all(args, operand)?, *null_is_empty)

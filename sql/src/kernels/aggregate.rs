@@ -28,7 +28,7 @@ use list::{ListResult, StringAgg, list};
 pub use ordered::{Hypothetical, hypothetical};
 use rustc_hash::FxHashMap;
 use spread::{NumericSpread, Spread};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use sum::{IntegerResult, IntervalSum, NumericSum, integer_sum};
 use vector::VectorSum;
 
@@ -191,9 +191,11 @@ impl AggregateKernel for StartFold {
 }
 
 /// The aggregate's kernel; `None` when it is not built.
-pub fn aggregate(function: Oid) -> Option<&'static dyn AggregateKernel> {
-    static KERNELS: OnceLock<Kernels> = OnceLock::new();
-    KERNELS.get_or_init(build).get(&function).map(|kernel| &**kernel)
+pub fn aggregate(function: Oid) -> Option<&'static Arc<dyn AggregateKernel>> {
+    static KERNELS: OnceLock<FxHashMap<Oid, Arc<dyn AggregateKernel>>> = OnceLock::new();
+    KERNELS
+        .get_or_init(|| build().into_iter().map(|(oid, kernel)| (oid, kernel.into())).collect())
+        .get(&function)
 }
 
 #[cfg(test)]

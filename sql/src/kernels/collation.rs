@@ -5,60 +5,46 @@
 //! long as a statement: another version of the language data may make others.
 
 use super::args::{array, bytes, oid, record, text};
+use super::locale::Language;
 use super::pattern::like;
 use super::text::initcap;
 use super::{CallContext, Table};
+use crate::catalog::CollationProvider;
 use crate::registry::Registry;
 use crate::types::{Datum, order};
 use crate::{Oid, Result, SqlError, SqlState};
 use icu_casemap::options::TitlecaseOptions;
 use icu_casemap::{CaseMapper, TitlecaseMapper};
-use icu_collator::options::CollatorOptions;
-use icu_collator::{Collator, CollatorBorrowed};
-use icu_locale_core::{LanguageIdentifier, Locale};
 use memchr::memchr;
-use parking_lot::RwLock;
-use rustc_hash::FxHashMap;
+use std::sync::Arc;
 use unicode_segmentation::UnicodeSegmentation;
 
-struct Language {
-    id: LanguageIdentifier,
-    collator: CollatorBorrowed<'static>,
-}
-
 /// The language of a collation; `None`: it goes by bytes. 42704 when there is no such collation.
-fn language(collation: Oid) -> Result<Option<&'static Language>> {
-    static KNOWN: RwLock<Option<FxHashMap<Oid, &'static Language>>> = RwLock::new(None);
-    if let Some(known) = KNOWN.read().as_ref().and_then(|known| known.get(&collation)) {
-        return Ok(Some(known));
-    }
-    let row = Registry::get().collation(collation).ok_or_else(|| {
+fn language(cx: &CallContext<'_>, collation: Oid) -> Result<Option<Arc<Language>>> {
+    let missing = || {
         SqlError::new(SqlState::UNDEFINED_OBJECT, format!("collation with OID {collation} does not exist"))
-    })?;
-    let Some(locale) = row.locale else { return Ok(None) };
-    let made = load(locale).ok_or_else(|| SqlError::internal(format!("no language data for {locale}")))?;
-    // One for each collation that is ever used, as long as the process lives.
-    let made: &'static Language = Box::leak(Box::new(made));
-    Ok(Some(KNOWN.write().get_or_insert_default().entry(collation).or_insert(made)))
-}
-
-fn load(locale: &str) -> Option<Language> {
-    let locale = Locale::try_from_str(locale).ok()?;
-    let collator = Collator::try_new((&locale).into(), CollatorOptions::default()).ok()?;
-    Some(Language { id: locale.id, collator })
+    };
+    let locale = match Registry::get().collation(collation) {
+        Some(row) => row.locale,
+        None => match &cx.catalog.user_collation(collation).ok_or_else(missing)?.provider {
+            CollationProvider::Icu { locale } => Some(&locale[..]),
+            CollationProvider::Libc { .. } => None,
+        },
+    };
+    locale.map(Language::of).transpose()
 }
 
 /// `collation_key(text, collation)`.
 fn key(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
-    key_of(cx.arg_type(0), &args[0], oid(&args[1])?)
+    key_of(cx, cx.arg_type(0), &args[0], oid(&args[1])?)
 }
 
 /// The key of a text of type `ty`.
-fn key_of(ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
+fn key_of(cx: &CallContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
     let value = text(value)?;
     let value = if ty == Oid::BPCHAR { order::trim_blanks(value) } else { value };
     let mut key = Vec::with_capacity(value.len() * 3 + 8);
-    if let Some(language) = language(collation)? {
+    if let Some(language) = language(cx, collation)? {
         let Ok(()) = language.collator.write_sort_key_to(value, &mut key);
         key.push(0);
     }
@@ -67,12 +53,12 @@ fn key_of(ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
 }
 
 /// `row_collation_key(row, collations)`: the row with the keys of its texts, where `collations` has one for the field.
-fn row_key(_: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn row_key(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (row, collations) = (record(&args[0])?, array(&args[1])?);
     let field = |((ty, value), collation): (&(Oid, Datum), &Datum)| match (value, oid(collation)?) {
         (value, Oid::NONE) => Ok((*ty, value.clone())),
         (Datum::Null, _) => Ok((Oid::BYTEA, Datum::Null)),
-        (value, collation) => Ok((Oid::BYTEA, key_of(*ty, value, collation)?)),
+        (value, collation) => Ok((Oid::BYTEA, key_of(cx, *ty, value, collation)?)),
     };
     Ok(Datum::record(row.iter().zip(&collations.items).map(field).collect::<Result<_>>()?))
 }
@@ -102,21 +88,26 @@ fn titlecase(value: &str, language: &Language) -> String {
 }
 
 /// A text's other case by the language; `plain` under a collation without one.
-fn cased(args: &[Datum], by: fn(&str, &Language) -> String, plain: fn(&str) -> Datum) -> Result<Datum> {
+fn cased(
+    cx: &CallContext<'_>,
+    args: &[Datum],
+    by: fn(&str, &Language) -> String,
+    plain: fn(&str) -> Datum,
+) -> Result<Datum> {
     let value = text(&args[0])?;
-    Ok(match language(oid(&args[1])?)? {
-        Some(language) => Datum::text(by(value, language)),
+    Ok(match language(cx, oid(&args[1])?)? {
+        Some(language) => Datum::text(by(value, &language)),
         None => plain(value),
     })
 }
 
-fn lower(args: &[Datum]) -> Result<Datum> {
-    cased(args, lowercase, |value| Datum::text(value.to_ascii_lowercase()))
+fn lower(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
+    cased(cx, args, lowercase, |value| Datum::text(value.to_ascii_lowercase()))
 }
 
 /// `value ILIKE pattern`.
-fn matches(args: &[Datum]) -> Result<bool> {
-    let [value, pattern] = [0, 1].map(|at: usize| lower(&[args[at].clone(), args[2].clone()]));
+fn matches(cx: &CallContext<'_>, args: &[Datum]) -> Result<bool> {
+    let [value, pattern] = [0, 1].map(|at: usize| lower(cx, &[args[at].clone(), args[2].clone()]));
     like(text(&value?)?, text(&pattern?)?)
 }
 
@@ -124,11 +115,13 @@ pub(crate) const TABLE: Table = &[
     ("collation_key", key),
     ("row_collation_key", row_key),
     ("collation_key_text", text_of_key),
-    ("collated_lower", |_, args| lower(args)),
-    ("collated_upper", |_, args| cased(args, uppercase, |value| Datum::text(value.to_ascii_uppercase()))),
-    ("collated_initcap", |_, args| cased(args, titlecase, initcap)),
-    ("collated_iclike", |_, args| Ok(Datum::Bool(matches(args)?))),
-    ("collated_icnlike", |_, args| Ok(Datum::Bool(!matches(args)?))),
+    ("collated_lower", lower),
+    ("collated_upper", |cx, args| {
+        cased(cx, args, uppercase, |value| Datum::text(value.to_ascii_uppercase()))
+    }),
+    ("collated_initcap", |cx, args| cased(cx, args, titlecase, initcap)),
+    ("collated_iclike", |cx, args| Ok(Datum::Bool(matches(cx, args)?))),
+    ("collated_icnlike", |cx, args| Ok(Datum::Bool(!matches(cx, args)?))),
 ];
 
 #[cfg(test)]
@@ -158,7 +151,7 @@ mod tests {
     #[test]
     fn every_collation_has_its_data() {
         for row in Registry::get().collations() {
-            assert_eq!(row.locale.is_some(), language(row.oid).unwrap().is_some(), "{}", row.name);
+            assert!(row.locale.is_none_or(|locale| Language::of(locale).is_ok()), "{}", row.name);
         }
     }
 

@@ -5,6 +5,7 @@
 //! - `create`: databases, views, tables from a query, sequences, types, domains.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`; `options`: what else functions are.
+//! - `parameters`: aggregates, collations, range types. `cast`.
 //! - `policy`: policies and statistics of tables. `saga`: sagas.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all readers share.
 
@@ -13,6 +14,7 @@ mod cast;
 mod create;
 mod function;
 mod options;
+mod parameters;
 mod policy;
 pub(super) mod saga;
 mod trigger;
@@ -33,6 +35,7 @@ pub use function::{
 };
 pub(super) use function::{routine_kind, routine_name};
 pub use options::{RoutineOptions, SettingClause};
+pub use parameters::{CreateAggregate, Parameters};
 pub use policy::{CreatePolicy, CreateStatistics, PolicyTerms};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use trigger::CreateTrigger;
@@ -64,6 +67,17 @@ pub enum Definition {
         attributes: Vec<ColumnDef>,
     },
     CreateDomain(CreateDomain),
+    /// CREATE TYPE AS RANGE (…).
+    CreateRange {
+        name: ObjectName,
+        parameters: Parameters,
+    },
+    CreateAggregate(CreateAggregate),
+    CreateCollation {
+        name: ObjectName,
+        if_not_exists: bool,
+        parameters: Parameters,
+    },
     Alter {
         kind: ObjectKind,
         name: ObjectName,
@@ -154,7 +168,6 @@ pub enum Definition {
     },
 }
 
-/// What kind of object a statement names.
 /// What REINDEX goes through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reindexed {
@@ -166,6 +179,7 @@ pub enum Reindexed {
     System,
 }
 
+/// What kind of object a statement names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectKind {
     Table,
@@ -180,6 +194,7 @@ pub enum ObjectKind {
     Role,
     Function,
     Extension,
+    Collation,
 }
 
 impl ObjectKind {
@@ -198,6 +213,7 @@ impl ObjectKind {
             ObjectKind::Role => "ROLE",
             ObjectKind::Function => "FUNCTION",
             ObjectKind::Extension => "EXTENSION",
+            ObjectKind::Collation => "COLLATION",
         }
     }
 
@@ -215,6 +231,7 @@ impl ObjectKind {
             ObjectKind::Role => "role",
             ObjectKind::Function => "function",
             ObjectKind::Extension => "extension",
+            ObjectKind::Collation => "collation",
         }
     }
 }
@@ -368,7 +385,7 @@ pub enum AlterAction {
     },
     Rename(Ident),
     SetSchema(Ident),
-    /// ALTER EXTENSION UPDATE [TO version].
+    /// ALTER EXTENSION UPDATE [TO version], ALTER COLLATION REFRESH VERSION.
     Update(Option<String>),
     OwnerTo(RoleName),
     SetOptions(Vec<(String, String)>),
@@ -431,6 +448,7 @@ pub enum CommentOn {
     Constraint { name: Ident, on: ObjectName, domain: bool },
     Routine { kind: RoutineKind, name: RoutineName },
     Trigger { name: Ident, on: ObjectName },
+    Cast { source: DataType, target: DataType },
 }
 
 /// The reading of a statement of this family; `None`: it is left to the crate.
@@ -456,7 +474,8 @@ pub(super) fn definition(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 13] = [
+    const WORDS: [(&[&str], ObjectKind); 14] = [
+        (&["collation"], ObjectKind::Collation),
         (&["table"], ObjectKind::Table),
         (&["view"], ObjectKind::View),
         (&["materialized", "view"], ObjectKind::MaterializedView),
@@ -538,6 +557,9 @@ fn comment(c: &mut Cursor<'_>) -> Result<Definition> {
         let name = c.ident()?;
         c.expect(&["on"])?;
         CommentOn::Trigger { name, on: c.object_name()? }
+    } else if c.take(&["cast"]) {
+        let (source, target) = cast::types(c)?;
+        CommentOn::Cast { source, target }
     } else if let Some(kind) = routine_kind(c) {
         CommentOn::Routine { kind, name: routine_name(c)? }
     } else {

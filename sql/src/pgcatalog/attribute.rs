@@ -29,14 +29,14 @@ pub(super) fn layout(names: &Names<'_>, ty: Oid) -> (i16, bool, char, char) {
     if let Some(row) = Registry::get().type_by_oid(ty) {
         return (row.len, row.byval, row.align, row.storage);
     }
-    if let Some(element) = names.array_element(ty) {
+    if let Some(element) = names.array_element(ty).or_else(|| Some(Registry::get().range(ty)?.element)) {
         let (_, _, align, _) = layout(names, element);
         return (-1, false, if align == 'd' { 'd' } else { 'i' }, 'x');
     }
     match names.catalog.type_by_oid(ty).map(|ty| &ty.definition) {
         Some(TypeDefinition::Enum { .. }) => (4, true, 'i', 'p'),
         Some(TypeDefinition::Domain(domain)) => layout(names, domain.base.oid),
-        None => (-1, false, 'd', 'x'),
+        _ => (-1, false, 'd', 'x'),
     }
 }
 

@@ -1,5 +1,7 @@
 //! `pg_description`.
 
+use super::cast::PG_CAST;
+use super::collation::PG_COLLATION;
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use super::value::{name, oid};
@@ -20,6 +22,11 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         Oid::NONE => builtin::rows("pg_description").to_vec(),
         only => builtin::rows_of("pg_description", 0, only),
     };
+    for cast in cx.catalog.casts().iter().filter(|cast| only == Oid::NONE || only == cast.oid) {
+        rows.extend(
+            cast.comment.iter().map(|text| vec![oid(cast.oid), oid(PG_CAST), Datum::Int4(0), name(text)]),
+        );
+    }
     let found = cx.catalog.get(only).or_else(|| cx.catalog.type_descriptor(only));
     let mut objects: Vec<_> = match found {
         Some(found) => vec![found],
@@ -81,6 +88,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Sequence(s) => add(PG_CLASS, s.oid, 0, &s.comment),
         Descriptor::Schema(s) if s.oid != Oid::PUBLIC => add(PG_NAMESPACE, s.oid, 0, &s.comment),
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
+        Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
         Descriptor::Type(t) => {
             add(PG_TYPE, t.oid, 0, &t.comment);

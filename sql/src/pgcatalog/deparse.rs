@@ -34,7 +34,7 @@ pub(super) fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
             TypeDefinition::Domain(domain) => {
                 domain.checks.iter().find(|c| c.oid == oid).map(|c| Constraint::Domain(domain, c))
             }
-            TypeDefinition::Enum { .. } => None,
+            _ => None,
         },
         Descriptor::Index(i) if i.constraint == oid => {
             catalog.table(i.table).map(|t| Constraint::Index(t, i))
@@ -199,15 +199,16 @@ fn index_column(names: &Names<'_>, table: &TableDescriptor, column: &IndexColumn
     };
     let class = class_name(column.class).map(|class| names.shown(column.class, &class));
     let class = class.map_or_else(String::new, |class| format!(" {class}"));
-    index_key(names, table, column, style) + &collate(table, column) + &class + order
+    index_key(names, table, column, style) + &collate(names, table, column) + &class + order
 }
 
 /// The collation of an index's column, where it is not that of the table's.
-fn collate(table: &TableDescriptor, column: &IndexColumn) -> String {
+fn collate(names: &Names<'_>, table: &TableDescriptor, column: &IndexColumn) -> String {
     let own = column.type_in(table);
-    let other =
-        Registry::get().collation(column.collation).filter(|row| Some(row.oid) != own.map(|ty| ty.collation));
-    other.map_or_else(String::new, |row| format!(" COLLATE {}", quote_identifier(row.name)))
+    let other = names
+        .collation_shown(column.collation)
+        .filter(|_| Some(column.collation) != own.map(|ty| ty.collation));
+    other.map_or_else(String::new, |name| format!(" COLLATE {name}"))
 }
 
 /// `pg_get_indexdef(index, column, …)`: the column or expression alone.

@@ -1,7 +1,8 @@
 //! `pg_depend`: what belongs to what, of the kinds that clients follow: sequences and their columns,
-//! defaults, constraints, indexes.
+//! defaults, constraints, indexes, and what `pg_dump` has to make before what.
 
 use super::cast::PG_CAST;
+use super::collation::PG_COLLATION;
 use super::comment::{PG_CONSTRAINT, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use super::constraint::tables;
 use super::extension::PG_EXTENSION;
@@ -10,11 +11,15 @@ use super::relation::PG_CLASS;
 use super::value::{flag, letter, name, oid};
 use super::views::own_views;
 use super::{CatalogCx, Row, builtin, derived, virtual_table};
-use crate::catalog::{Descriptor, ExtensionDescriptor, UserCastMethod, ViewDescriptor};
+use crate::bind::functions_kept;
+use crate::catalog::{
+    Column, Descriptor, ExtensionDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor,
+};
 use crate::privilege::need::relations_read;
-use crate::registry::Registry;
+use crate::registry::{RangeRow, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result, extension};
+use std::collections::BTreeSet;
 
 const PG_ATTRDEF: Oid = Oid(2604);
 const PG_REWRITE: Oid = Oid(2618);
@@ -45,6 +50,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         }
     }
     for descriptor in cx.catalog.objects() {
+        rows.extend(made_of(cx, descriptor));
         match &**descriptor {
             Descriptor::Extension(e) => {
                 rows.push(row((PG_EXTENSION, e.oid, 0), (PG_NAMESPACE, e.schema, 0), 'n'));
@@ -105,6 +111,58 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
+/// The types, collations and functions of the user that an object's definition names.
+fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
+    let own = descriptor.oid();
+    let mut rows = vec![];
+    let mut needs = |of: Object, class: Oid, on: Oid, kind: char| {
+        if on >= Oid::FIRST_USER {
+            rows.push(row(of, (class, on, 0), kind));
+        }
+    };
+    if let Some(columns) = cx.catalog.row_columns(derived::row_type(own)) {
+        needs((PG_TYPE, derived::row_array(own), 0), PG_TYPE, derived::row_type(own), 'i');
+        for Column { number, ty, .. } in columns.iter().filter(|column| !column.dropped) {
+            needs((PG_CLASS, own, *number), PG_TYPE, ty.oid, 'n');
+            needs((PG_CLASS, own, *number), PG_COLLATION, ty.collation, 'n');
+        }
+    }
+    match descriptor {
+        Descriptor::Table(_) | Descriptor::View(_) => {
+            needs((PG_TYPE, derived::row_type(own), 0), PG_CLASS, own, 'i')
+        }
+        Descriptor::Composite(_) => needs((PG_CLASS, own, 0), PG_TYPE, derived::row_type(own), 'i'),
+        Descriptor::Function(function) => {
+            let own = (PG_PROC, own, 0);
+            BTreeSet::from_iter(function.types()).into_iter().for_each(|ty| needs(own, PG_TYPE, ty, 'n'));
+            function.constructor_of.into_iter().for_each(|ty| needs(own, PG_TYPE, ty, 'i'));
+            let parts = function.aggregate.iter().flat_map(|aggregate| aggregate.functions());
+            parts.for_each(|part| needs(own, PG_PROC, part, 'n'));
+        }
+        Descriptor::Type(ty) => {
+            needs((PG_TYPE, ty.array_oid, 0), PG_TYPE, own, 'i');
+            let own = (PG_TYPE, own, 0);
+            match (&ty.definition, RangeRow::of_user(ty.oid)) {
+                (TypeDefinition::Domain(domain), _) => {
+                    needs(own, PG_TYPE, domain.base.oid, 'n');
+                    needs(own, PG_COLLATION, domain.base.collation, 'n');
+                    let texts = domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr));
+                    texts
+                        .flat_map(|text| functions_kept(text))
+                        .for_each(|called| needs(own, PG_PROC, called, 'n'));
+                }
+                (TypeDefinition::Range { difference: Some(function), .. }, _) => {
+                    needs(own, PG_PROC, *function, 'n')
+                }
+                (TypeDefinition::Multirange, Some(of)) => needs(own, PG_TYPE, of.range, 'i'),
+                _ => {}
+            }
+        }
+        _ => {}
+    }
+    rows
+}
+
 /// The catalogs in which extensions have objects of their own.
 const OF_EXTENSIONS: [&str; 7] =
     ["pg_type", "pg_proc", "pg_am", "pg_operator", "pg_cast", "pg_opfamily", "pg_opclass"];
@@ -137,6 +195,8 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
     let rule = (PG_REWRITE, rule_of(view.oid), 0);
     rows.push(row(rule, (PG_CLASS, view.oid, 0), 'i'));
     rows.push(row(rule, (PG_CLASS, view.oid, 0), 'n'));
+    let called = BTreeSet::from_iter(view.query.functions.iter().map(|(_, function)| *function));
+    rows.extend(called.into_iter().map(|function| row(rule, (PG_PROC, function, 0), 'n')));
     let Ok(query) = bound_view(&cx.names(), view) else { return };
     for (relation, columns) in relations_read(cx.catalog, &query) {
         let none = [0];

@@ -383,8 +383,8 @@ impl<'a> Printer<'a> {
             ExprKind::Collate { arg } => {
                 self.plain("(");
                 self.operand(arg, true, expr, true);
-                let name = Registry::get().collation(expr.ty.collation).map_or("", |row| row.name);
-                self.out.push_str(&format!(" COLLATE {}", quote_identifier(name)));
+                let name = self.names.collation_shown(expr.ty.collation).unwrap_or_default();
+                self.out.push_str(&format!(" COLLATE {name}"));
                 self.plain(")");
             }
             ExprKind::Subquery(subquery) => self.subquery(subquery),
@@ -467,13 +467,7 @@ impl<'a> Printer<'a> {
         // The collation behind a text is told by the text.
         let plain = without_collation(function);
         let args = if plain == function { args } else { &args[..1] };
-        let name = match registry.proc(plain) {
-            Some(row) => self.names.function_shown(row),
-            None => match self.names.catalog.function(function) {
-                Some(function) => super::routine::shown(self.names, function),
-                None => "?".to_owned(),
-            },
-        };
+        let name = self.function_name(function);
         self.function(&name, args);
     }
 

@@ -22,6 +22,7 @@ pub(crate) fn class_for(
     let registry = Registry::get();
     let any = match registry.type_by_oid(ty) {
         _ if registry.array_element(ty).is_some() => Oid::ANYARRAY,
+        _ if crate::types::range::is_multirange(ty) => Oid::ANYMULTIRANGE,
         Some(row) if row.category == 'R' => Oid::ANYRANGE,
         Some(row) if row.name == "varchar" => Oid::TEXT,
         Some(_) => ty,

@@ -591,10 +591,11 @@ impl<'a> Printer<'a> {
         self.text(if negated { ")" } else { "" });
     }
 
-    fn function_name(&self, function: crate::Oid) -> String {
-        Registry::get()
-            .proc(without_collation(function))
-            .map_or_else(String::new, |row| self.names.function_shown(row))
+    pub(super) fn function_name(&self, function: crate::Oid) -> String {
+        let own = Registry::get().proc(without_collation(function)).map(|row| self.names.function_shown(row));
+        let user =
+            || self.names.catalog.function(function).map(|found| super::routine::shown(self.names, found));
+        own.or_else(user).unwrap_or_else(|| "?".to_owned())
     }
 
     pub(super) fn aggregate(&mut self, call: &'a Aggregate) {

@@ -1,4 +1,4 @@
-//! The `reg…` types of objects that only PostgreSQL itself has: operators, collations, text search.
+//! The `reg…` types of operators, collations and text search.
 
 use super::names::{Names, split};
 use super::{Row, builtin, routine};
@@ -12,7 +12,6 @@ fn named_in(ty: Oid) -> Option<(&'static str, &'static str)> {
     match ty {
         Oid::REGCONFIG => Some(("pg_ts_config", "text search configuration")),
         Oid::REGDICTIONARY => Some(("pg_ts_dict", "text search dictionary")),
-        Oid::REGCOLLATION => Some(("pg_collation", "collation")),
         _ => None,
     }
 }
@@ -34,6 +33,7 @@ pub(super) fn input(names: &Names<'_>, ty: Oid, text: &str) -> Result<Option<Oid
         };
     }
     match ty {
+        Oid::REGCOLLATION => names.collation_meant(text).map(Some),
         Oid::REGOPER => operator(names, text).map(Some),
         Oid::REGOPERATOR => operator_with_types(names, text).map(Some),
         _ => Ok(None),
@@ -104,6 +104,7 @@ pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
         _ => row.name.to_owned(),
     };
     match ty {
+        Oid::REGCOLLATION => names.collation_shown(value),
         Oid::REGOPERATOR => registry.operator(value).map(|row| {
             let left = if row.left == Oid::NONE { "NONE".to_owned() } else { shown(row.left) };
             format!("{}({left},{})", operator(row), shown(row.right))

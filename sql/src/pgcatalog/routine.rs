@@ -40,6 +40,7 @@ pub(super) fn language(function: &FunctionDescriptor) -> &'static str {
     match function.language {
         FunctionLanguage::Sql => "sql",
         FunctionLanguage::PlPgSql => "plpgsql",
+        FunctionLanguage::Internal => "internal",
     }
 }
 
@@ -75,7 +76,7 @@ fn row(names: &Names<'_>, function: &FunctionDescriptor) -> Row {
             ("prorows", Datum::Float4(function.rows())),
             ("provariadic", oid(variadic.unwrap_or(Oid::NONE))),
             ("prosupport", oid(Oid::NONE)),
-            ("prokind", letter(if function.is_procedure { 'p' } else { 'f' })),
+            ("prokind", letter(function.kind())),
             ("prosecdef", flag(function.for_owner)),
             ("proleakproof", flag(function.leakproof)),
             ("proisstrict", flag(function.strict)),

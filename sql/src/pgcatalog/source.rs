@@ -4,9 +4,9 @@ use super::definition::VirtualTable;
 use super::information_schema::{privileges, routines, types as standard};
 use super::{CatalogCx, Row};
 use super::{
-    activity, attribute, builtin, cast, column_statistics, comment, constraint, database, depend, extension,
-    index, information_schema, jobs, locks, partition, policy, relation, role, routine, sequence, settings,
-    statistics, trigger, types, views,
+    activity, aggregate, attribute, builtin, cast, collation, column_statistics, comment, constraint,
+    database, depend, extension, index, information_schema, jobs, locks, partition, policy, relation, role,
+    routine, sequence, settings, statistics, trigger, types, views,
 };
 use crate::{Oid, Result, SqlError};
 
@@ -31,7 +31,7 @@ pub(super) enum Source {
 }
 
 const PG_CATALOG: &[(&str, Source)] = &[
-    ("pg_aggregate", Source::Builtin),
+    ("pg_aggregate", Source::Computed(aggregate::rows)),
     ("pg_am", Source::Builtin),
     ("pg_amop", Source::Builtin),
     ("pg_amproc", Source::Builtin),
@@ -43,7 +43,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_available_extensions", Source::Shared(extension::available)),
     ("pg_cast", Source::Computed(cast::rows)),
     ("pg_class", Source::Keyed(relation::rows, 0)),
-    ("pg_collation", Source::Builtin),
+    ("pg_collation", Source::Computed(collation::rows)),
     ("pg_constraint", Source::Keyed(constraint::rows, 7)),
     ("pg_conversion", Source::Builtin),
     ("pg_cursors", Source::Computed(activity::cursors)),
@@ -89,7 +89,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_publication_namespace", Source::Empty),
     ("pg_publication_rel", Source::Empty),
     ("pg_publication_tables", Source::Empty),
-    ("pg_range", Source::Builtin),
+    ("pg_range", Source::Computed(types::ranges)),
     ("pg_replication_origin", Source::Empty),
     ("pg_replication_origin_status", Source::Empty),
     ("pg_replication_slots", Source::Empty),

@@ -1,10 +1,10 @@
-//! `pg_type` and `pg_enum`.
+//! `pg_type`, `pg_enum` and `pg_range`.
 
 use super::definition::INFORMATION_SCHEMA;
 use super::value::{flag, letter, name, oid};
 use super::{CatalogCx, Names, Row, builtin, derived, expression, privilege};
-use crate::catalog::{Descriptor, Domain, EnumValue, TypeDefinition, TypeDescriptor};
-use crate::registry::Registry;
+use crate::catalog::{AccessMethod, Descriptor, Domain, EnumValue, TypeDefinition, TypeDescriptor};
+use crate::registry::{RangeRow, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
@@ -47,6 +47,8 @@ enum Kind {
     Row,
     /// By the alignment of its elements.
     Array(char),
+    Range(char),
+    Multirange(char),
 }
 
 fn function(name: &str) -> Datum {
@@ -59,6 +61,8 @@ impl Type {
             Kind::Enum => (4, true, 'e', 'E', 'i', 'p', "enum"),
             Kind::Row => (-1, false, 'c', 'C', 'd', 'x', "record"),
             Kind::Array(align) => (-1, false, 'b', 'A', align, 'x', "array"),
+            Kind::Range(align) => (-1, false, 'r', 'R', align, 'x', "range"),
+            Kind::Multirange(align) => (-1, false, 'm', 'R', align, 'x', "multirange"),
         };
         let is_array = matches!(self.kind, Kind::Array(_));
         let of_array = |name| if is_array { function(name) } else { oid(Oid::NONE) };
@@ -84,7 +88,7 @@ impl Type {
             function(&format!("{family}_send")),
             oid(Oid::NONE),
             oid(Oid::NONE),
-            of_array("array_typanalyze"),
+            function(&format!("{family}_typanalyze")),
             letter(align),
             letter(storage),
             flag(false),
@@ -149,23 +153,18 @@ fn one(names: &Names<'_>, ty: Oid) -> Option<Row> {
     }
     let ty = catalog.type_by_oid(ty)?;
     let acl = privilege::acl(names, ty.acl.as_ref());
-    match &ty.definition {
-        TypeDefinition::Domain(definition) => domain(names, ty, definition, acl),
-        TypeDefinition::Enum { .. } => Some(
-            Type {
-                oid: ty.oid,
-                name: ty.name.clone(),
-                schema: ty.schema,
-                owner: ty.owner,
-                kind: Kind::Enum,
-                relation: Oid::NONE,
-                element: Oid::NONE,
-                array,
-                acl,
-            }
+    let (_, _, align, _) = super::attribute::layout(names, ty.oid);
+    let kind = match &ty.definition {
+        TypeDefinition::Domain(definition) => return domain(names, ty, definition, acl),
+        TypeDefinition::Enum { .. } => Kind::Enum,
+        TypeDefinition::Range { .. } => Kind::Range(align),
+        TypeDefinition::Multirange => Kind::Multirange(align),
+    };
+    let (name, relation, element) = (ty.name.clone(), Oid::NONE, Oid::NONE);
+    Some(
+        Type { oid: ty.oid, name, schema: ty.schema, owner: ty.owner, kind, relation, element, array, acl }
             .row(),
-        ),
-    }
+    )
 }
 
 fn array(names: &Names<'_>, ty: Oid, element: Oid) -> Option<Row> {
@@ -217,6 +216,21 @@ fn domain(names: &Names<'_>, ty: &TypeDescriptor, domain: &Domain, acl: Datum) -
         row[at] = value;
     }
     Some(row)
+}
+
+/// `pg_range`.
+pub(super) fn ranges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let mut rows = builtin::rows("pg_range").to_vec();
+    rows.extend(cx.all(|descriptor| {
+        let Descriptor::Type(ty) = descriptor else { return None };
+        let TypeDefinition::Range { collation, difference } = ty.definition else { return None };
+        let RangeRow { range, element, multirange } = RangeRow::of_user(ty.oid)?;
+        let sorted_as = Registry::get().default_btree_opclass(element)?.input;
+        let class = super::class_for(cx.catalog, AccessMethod::Btree, sorted_as, None)?;
+        let difference = difference.unwrap_or(Oid::NONE);
+        Some([range, element, multirange, collation, class, Oid::NONE, difference].map(oid).to_vec())
+    }));
+    Ok(rows)
 }
 
 /// `pg_enum`.

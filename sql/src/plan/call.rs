@@ -16,6 +16,7 @@ use sqlparser::ast;
 pub struct CallPlan {
     pub function: Oid,
     pub args: Vec<Compiled>,
+    pub types: Vec<Oid>,
 }
 
 /// CALL.
@@ -24,6 +25,7 @@ pub struct ProcedurePlan {
     pub procedure: Oid,
     /// Of the types that it takes.
     pub args: Vec<Compiled>,
+    pub types: Vec<Oid>,
     /// Which of the values that the statement gives stand where answers go; `None`: none does.
     pub answers: Vec<Option<usize>>,
 }
@@ -47,7 +49,8 @@ pub(super) fn plan_procedure(
         |c: &FunctionColumn| OutputColumn { name: c.name.clone(), ty: catalog.base_type(c.ty), origin: None };
     let columns: Vec<OutputColumn> = procedure.columns.iter().map(column).collect();
     let args = bound.args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
-    let plan = ProcedurePlan { procedure: procedure.oid, args, answers: bound.answers };
+    let types = bound.args.iter().map(|arg| arg.ty.oid).collect();
+    let plan = ProcedurePlan { procedure: procedure.oid, args, types, answers: bound.answers };
     Ok((PlanKind::Procedure(Box::new(plan)), (!columns.is_empty()).then_some(columns)))
 }
 
@@ -63,6 +66,7 @@ pub(super) fn lone_call(query: &Query) -> Result<Option<CallPlan>> {
     if !function.runs_statements() || !is_lone || !args.iter().all(is_scalar) {
         return Ok(None);
     }
+    let types = args.iter().map(|arg| arg.ty.oid).collect();
     let args = args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
-    Ok(Some(CallPlan { function: *function, args }))
+    Ok(Some(CallPlan { function: *function, args, types }))
 }

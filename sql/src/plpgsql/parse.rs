@@ -41,6 +41,7 @@ pub(crate) fn parse_function(language: FunctionLanguage, body: &str) -> Result<B
     match language {
         FunctionLanguage::PlPgSql => parse(body),
         FunctionLanguage::Sql => parse_sql(body),
+        FunctionLanguage::Internal => Err(SqlError::internal("an internal function has no body")),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::ir::{
     MergeAction, MergeClause, Modify, ModifyKind, Query, RangeEntry, RangeIndex, RangeKind,
 };
 use crate::pgcatalog::{VirtualTable, builtin_acl, virtual_table_by_oid};
-use crate::registry::Registry;
+use crate::registry::{ProcRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -309,6 +309,8 @@ impl<'q> Needs<'q> {
                 of.into_iter().for_each(|level| self.column(level, c.range, c.column));
             }
             ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => self.function(*function),
+            ExprKind::Aggregate(call) => self.function(call.function),
+            ExprKind::Window(call) => self.function(call.function),
             ExprKind::Subquery(subquery) => self.query(&subquery.query),
             _ => {}
         }
@@ -335,29 +337,29 @@ impl<'q> Needs<'q> {
         }
     }
 
-    /// Functions with a privilege list are open to those that it names.
     fn check_functions(&self) -> Result<()> {
-        let catalog = self.catalog;
-        for function in &self.functions {
-            if let Some(function) = catalog.function(*function) {
-                Object::function(function).require(
-                    catalog,
-                    self.caller,
-                    Privileges::EXECUTE,
-                    &function.name,
-                )?;
-            }
-            let Some(row) = Registry::get().proc(*function) else { continue };
-            let named = row.acl.unwrap_or_default().trim_matches(['{', '}']).split(',');
-            let grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
-            let may = |name: &str| {
-                catalog.role(name).is_some_and(|r| super::member::has_rights_of(catalog, self.caller, r.oid))
-            };
-            if !is_superuser(catalog, self.caller) && !grantees.into_iter().any(may) {
-                return Err(denied(ObjectKind::Function, row.name));
-            }
-        }
+        self.functions.iter().try_for_each(|function| require_execute(self.catalog, self.caller, *function))
+    }
+}
+
+/// 42501 unless a role may call a function. Those of PostgreSQL's with a privilege list are open to whom it names.
+pub(crate) fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> Result<()> {
+    if let Some(function) = catalog.function(function) {
+        let granted = Object::function(function).require(catalog, role, Privileges::EXECUTE, &function.name);
+        let Some(aggregate) = &function.aggregate else { return granted };
+        let message = || format!("permission denied for aggregate {}", function.name);
+        granted.map_err(|denied| SqlError::new(denied.code(), message()))?;
+        return aggregate.functions().try_for_each(|part| require_execute(catalog, function.owner, part));
+    }
+    let Some(ProcRow { name, acl: Some(acl), .. }) = Registry::get().proc(function) else { return Ok(()) };
+    let named = acl.trim_matches(['{', '}']).split(',');
+    let mut grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
+    let may =
+        |name: &str| catalog.role(name).is_some_and(|r| super::member::has_rights_of(catalog, role, r.oid));
+    if is_superuser(catalog, role) || grantees.any(may) {
         Ok(())
+    } else {
+        Err(denied(ObjectKind::Function, name))
     }
 }
 

@@ -35,6 +35,7 @@ impl<'a> Object<'a> {
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::Successor(_)
+            | Descriptor::Collation(_)
             | Descriptor::Extension(_) => return None,
         };
         Some(Object { kind, owner, acl: acl.as_deref() })

@@ -170,7 +170,7 @@ pub struct CastRow {
 }
 
 /// A row of `pg_range`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RangeRow {
     pub range: Oid,
     pub element: Oid,

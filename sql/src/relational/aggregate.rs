@@ -5,6 +5,7 @@
 //! - `numeric`, `float`: sums, averages, least and greatest values over columns, in any number of partitions.
 //!   `first`: carries a group's value along its key.
 //!   `one`: the same accumulators without GROUP BY.
+//! - `user`: the kernel of an aggregate that CREATE AGGREGATE has made.
 //!
 //! A call's arguments are the aggregate's own, then its sort keys (already keys, see `key`).
 
@@ -12,10 +13,12 @@ mod first;
 mod float;
 mod numeric;
 mod one;
+mod user;
 
 pub(super) use first::first;
 pub(super) use float::float_aggregate;
 pub(super) use numeric::numeric_aggregate;
+pub(super) use user::kernel_of;
 
 use self::one::{Grouped, OneGroup};
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
@@ -43,9 +46,9 @@ use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 const GROUP_BYTES: usize = 96;
 
 /// What is computed over the rows of a group.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) enum Compute {
-    Kernel(&'static dyn AggregateKernel),
+    Kernel(Arc<dyn AggregateKernel>),
     /// Where the direct arguments would stand among the sorted rows.
     Hypothetical(Hypothetical),
 }
@@ -157,7 +160,7 @@ impl Groups {
     }
 
     fn new_group(&self) -> Group {
-        let inner = match self.call.compute {
+        let inner = match &self.call.compute {
             Compute::Hypothetical(_) => Group::Sorted(vec![]),
             Compute::Kernel(_) if !self.call.order.is_empty() => Group::Sorted(vec![]),
             Compute::Kernel(kernel) => Group::Kernel(kernel.start()),
@@ -234,9 +237,9 @@ impl Group {
             Group::Distinct(_, inner) => inner.finish(call),
             Group::Sorted(mut rows) => {
                 rows.sort_by(|(a, _), (b, _)| compare_keys(&call.order, a, b));
-                let kernel = match call.compute {
+                let kernel = match &call.compute {
                     Compute::Kernel(kernel) => kernel,
-                    Compute::Hypothetical(place) => return Ok(hypothetical_place(place, call, &rows)),
+                    Compute::Hypothetical(place) => return Ok(hypothetical_place(*place, call, &rows)),
                 };
                 let mut state = kernel.start();
                 for (_, args) in &rows {

@@ -30,7 +30,7 @@ pub(super) enum Request {
     /// Locks one row.
     Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, answer: oneshot::Sender<Result<Taken>> },
     /// Runs a function's body.
-    Call { function: Oid, args: Vec<Datum>, answer: oneshot::Sender<Result<Vec<Datum>>> },
+    Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, answer: oneshot::Sender<Result<Vec<Datum>>> },
 }
 
 impl Door {
@@ -57,13 +57,13 @@ fn gone() -> SqlError {
 
 impl UserFunctions for QueryEnv {
     /// Expressions are evaluated without a pause: the thread waits, and another one takes over its other work.
-    fn call(&self, function: Oid, args: &[Datum]) -> Result<Vec<Datum>> {
+    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>> {
         if self.door.driver.is_some() && self.door.driver == task::try_id() {
             return Err(SqlError::not_built("calling a user-defined function in this context"));
         }
         let _waiting = self.door.node.relational.waiting_call()?;
         let (answer, answers) = oneshot::channel();
-        self.door.send(Request::Call { function, args: args.to_vec(), answer })?;
+        self.door.send(Request::Call { function, types: types.to_vec(), args: args.to_vec(), answer })?;
         #[expect(clippy::disallowed_methods, reason = "a thread of queries, not of the network")]
         let answered = task::block_in_place(|| answers.blocking_recv());
         answered.map_err(|_| gone())?
@@ -80,8 +80,8 @@ impl Request {
                 let taken = take(cx, &table.table.name, &key, since, lock.strength, wait).await;
                 let _ = answer.send(taken);
             }
-            Request::Call { function, args, answer } => {
-                let answers = Box::pin(call_function(function, args, cx)).await;
+            Request::Call { function, types, args, answer } => {
+                let answers = Box::pin(call_function(function, &types, args, cx)).await;
                 let _ = answer.send(answers);
             }
         }

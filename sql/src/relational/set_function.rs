@@ -82,7 +82,9 @@ impl SetFunction {
         let args = self.args.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
         match self.kind {
             Kind::Scalar => Ok(Box::new(args.into_iter().map(Ok))),
-            Kind::User(function) => Ok(Box::new(eval.call.answers(function, &args)?.into_iter().map(Ok))),
+            Kind::User(function) => {
+                Ok(Box::new(eval.call.answers(function, &self.types, &args)?.into_iter().map(Ok)))
+            }
             Kind::Set { strict: true, returns_set, .. } if args.iter().any(Datum::is_null) => {
                 let rows = if returns_set { 0 } else { 1 };
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))

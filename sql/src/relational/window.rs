@@ -70,9 +70,9 @@ impl std::fmt::Debug for WindowFunction {
     }
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) enum What {
-    Aggregate(&'static dyn AggregateKernel),
+    Aggregate(Arc<dyn AggregateKernel>),
     RowNumber,
     Rank,
     DenseRank,
@@ -231,7 +231,7 @@ impl Partition<'_> {
     fn call(&self, call: &WindowFunction) -> Result<Vec<Datum>> {
         let count = self.rows.len();
         match call.what {
-            What::Aggregate(kernel) => self.aggregate(call, kernel),
+            What::Aggregate(ref kernel) => self.aggregate(call, &**kernel),
             What::RowNumber => Ok((1..=count as i64).map(Datum::Int8).collect()),
             What::DenseRank => Ok(self.peers.iter().map(|p| Datum::Int8(*p as i64 + 1)).collect()),
             What::Rank => Ok((0..count).map(|i| Datum::Int8(self.group(i).start as i64 + 1)).collect()),

@@ -9,6 +9,7 @@ use super::{
     Datum, bit, geometric, hstore, int_query, jsonpath, ltree, money, network, range, text, textsearch,
     transaction, vector,
 };
+use crate::registry::RangeRow;
 use crate::{Oid, Result};
 
 /// How the values of some types are read and printed.
@@ -42,6 +43,9 @@ const FAMILIES: &[&Family] = &[
 
 /// The family of a type; `None` for the types that `io` reads itself and for those that are not built.
 pub(super) fn of(ty: Oid) -> Option<&'static Family> {
+    if RangeRow::of_user(ty).is_some() {
+        return Some(&range::FAMILY);
+    }
     FAMILIES.iter().find(|family| family.types.contains(&ty)).copied()
 }
 

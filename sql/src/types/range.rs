@@ -10,7 +10,7 @@ use super::array::send_item;
 use super::family::Family;
 use super::io::{Io, is_space};
 use super::{ArrayValue, Bound, Datum, RangeValue, TypeRef, compare};
-use crate::registry::Registry;
+use crate::registry::{RangeRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ pub(super) const FAMILY: Family = Family {
 
 /// Whether the type is a multirange. By number: every array that is printed asks.
 pub fn is_multirange(ty: Oid) -> bool {
-    matches!(ty.0, 4451 | 4532..=4536)
+    matches!(ty.0, 4451 | 4532..=4536) || RangeRow::of_user(ty).is_some_and(|row| row.multirange == ty)
 }
 
 /// The element type of a range or multirange type.
@@ -118,7 +118,7 @@ pub fn make(ty: Oid, lower: Bound, upper: Bound) -> Result<RangeValue> {
     if is_empty(element, &lower, &upper)? {
         return Ok(RangeValue::Empty);
     }
-    let (lower, upper) = canonical(lower, upper)?;
+    let (lower, upper) = if ty < Oid::FIRST_USER { canonical(lower, upper)? } else { (lower, upper) };
     if is_empty(element, &lower, &upper)? {
         Ok(RangeValue::Empty)
     } else {

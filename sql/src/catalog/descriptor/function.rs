@@ -1,6 +1,6 @@
 //! Functions of the user.
 
-use super::AclItem;
+use super::{AclItem, UserAggregate};
 use crate::Oid;
 use crate::types::{RowField, RowShape, TypeRef};
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,11 @@ pub struct FunctionDescriptor {
     /// The extension that made it, and takes it along.
     #[serde(default)]
     pub extension: Option<Oid>,
+    /// The range or multirange type whose values it makes, and that takes it along.
+    #[serde(default)]
+    pub constructor_of: Option<Oid>,
+    #[serde(default)]
+    pub aggregate: Option<UserAggregate>,
     #[serde(default)]
     pub acl: Option<Vec<AclItem>>,
     #[serde(default)]
@@ -64,6 +69,22 @@ pub struct FunctionDescriptor {
 }
 
 impl FunctionDescriptor {
+    /// PostgreSQL's letter: f, p or a.
+    pub fn kind(&self) -> char {
+        match (&self.aggregate, self.is_procedure) {
+            (Some(_), _) => 'a',
+            (None, true) => 'p',
+            (None, false) => 'f',
+        }
+    }
+
+    /// The types that it cannot be without.
+    pub fn types(&self) -> impl Iterator<Item = Oid> {
+        let states = self.aggregate.iter().flat_map(UserAggregate::modes).map(|mode| mode.state);
+        let declared = self.args.iter().map(|arg| arg.ty).chain(self.columns.iter().map(|column| column.ty));
+        declared.chain([self.returns]).map(|ty| ty.oid).chain(states)
+    }
+
     /// Whether the body runs in another picture of the session than its caller.
     pub fn has_own_session(&self) -> bool {
         self.for_owner || !self.settings.is_empty()
@@ -151,4 +172,6 @@ pub struct FunctionArg {
 pub enum FunctionLanguage {
     Sql,
     PlPgSql,
+    /// The body is the name of a kernel. Only the server makes such functions.
+    Internal,
 }

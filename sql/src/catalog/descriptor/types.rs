@@ -1,4 +1,4 @@
-//! Types: composite ones, enums and domains.
+//! Types: composite ones, enums, domains and ranges.
 
 use super::{AclItem, CheckConstraint, Column};
 use crate::Oid;
@@ -45,6 +45,13 @@ pub enum TypeDefinition {
         values: Vec<EnumValue>,
     },
     Domain(Domain),
+    /// Its OID tells its elements and its multirange (`RangeRow::of_user`).
+    Range {
+        collation: Oid,
+        /// The function for how far apart two elements are.
+        difference: Option<Oid>,
+    },
+    Multirange,
 }
 
 /// The identity of an enum's label: renaming it changes neither.

@@ -47,6 +47,10 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             ObjectKind::Extension if matches!(c.word(), Some("add" | "drop")) => {
                 return Err(SqlError::not_built("ALTER EXTENSION ADD and DROP"));
             }
+            ObjectKind::Collation => {
+                c.expect(&["refresh", "version"])?;
+                vec![AlterAction::Update(None)]
+            }
             ObjectKind::Schema | ObjectKind::Role | ObjectKind::Function | ObjectKind::Extension => {
                 return Err(c.error());
             }

@@ -60,7 +60,7 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
 }
 
 /// `(source AS target)`.
-fn types(c: &mut Cursor<'_>) -> Result<(DataType, DataType)> {
+pub(super) fn types(c: &mut Cursor<'_>) -> Result<(DataType, DataType)> {
     c.expect_token(&Token::LParen)?;
     let source = c.part(|p| p.parse_data_type())?;
     c.expect(&["as"])?;

@@ -2,7 +2,7 @@
 
 use super::{
     CreateDomain, CreateExtension, CreateTableAs, CreateView, Definition, alter, attribute, cast, function,
-    option_value, options, policy, saga, sequence_options,
+    option_value, options, parameters, policy, saga, sequence_options,
 };
 use crate::catalog::OnCommit;
 use crate::parse::access::role_name;
@@ -25,8 +25,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             or_replace || temporary
         }
         Some("table" | "sequence") => or_replace,
-        Some("function" | "procedure" | "trigger" | "saga") => temporary,
-        Some("extension" | "cast") => or_replace || temporary,
+        Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
+        Some("extension" | "cast" | "collation") => or_replace || temporary,
         _ => false,
     };
     if misplaced {
@@ -57,8 +57,12 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         Some(definition)
     } else if let Some(definition) = cast::create(c)? {
         Some(definition)
-    } else if let Some(word @ ("aggregate" | "operator")) = c.word() {
-        return Err(SqlError::not_built(format!("CREATE {}", word.to_uppercase())));
+    } else if c.take(&["aggregate"]) {
+        Some(parameters::aggregate(c, or_replace)?)
+    } else if c.take(&["collation"]) {
+        Some(parameters::collation(c)?)
+    } else if c.word() == Some("operator") {
+        return Err(SqlError::not_built("CREATE OPERATOR"));
     } else {
         function::create(c, or_replace)?
     })
@@ -271,8 +275,8 @@ fn new_type(c: &mut Cursor<'_>) -> Result<Definition> {
     if !c.take(&["as"]) {
         return Err(crate::SqlError::not_built("a base type or shell type"));
     }
-    if c.word() == Some("range") {
-        return Err(crate::SqlError::not_built("CREATE TYPE AS RANGE"));
+    if c.take(&["range"]) {
+        return Ok(Definition::CreateRange { name, parameters: parameters::list(c)? });
     }
     let is_enum = c.take(&["enum"]);
     if !is_enum {

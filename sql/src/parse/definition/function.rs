@@ -27,6 +27,7 @@ pub struct CreateFunction {
 pub enum RoutineKind {
     Function,
     Procedure,
+    Aggregate,
     Any,
 }
 
@@ -35,6 +36,7 @@ impl RoutineKind {
         match self {
             RoutineKind::Function => "function",
             RoutineKind::Procedure => "procedure",
+            RoutineKind::Aggregate => "aggregate",
             RoutineKind::Any => "routine",
         }
     }
@@ -166,12 +168,24 @@ fn arguments(c: &mut Cursor<'_>) -> Result<Vec<Argument>> {
     c.items_in_parentheses(argument)
 }
 
+/// The same, or `(*)` for none.
+pub(super) fn aggregate_arguments(c: &mut Cursor<'_>) -> Result<Vec<Argument>> {
+    c.expect_token(&Token::LParen)?;
+    let is_empty = c.take_token(&Token::Mul) || c.peek() == Some(&Token::RParen) || c.word() == Some("order");
+    let args = if is_empty { vec![] } else { c.list(argument)? };
+    if c.word() == Some("order") {
+        return Err(SqlError::not_built("an ordered-set aggregate of the user"));
+    }
+    c.expect_token(&Token::RParen)?;
+    Ok(args)
+}
+
 fn argument(c: &mut Cursor<'_>) -> Result<Argument> {
     let before = mode(c)?;
     let start = c.at;
     let ends = |c: &Cursor<'_>| {
         matches!(c.peek(), Some(Token::Comma | Token::RParen | Token::Eq) | None)
-            || c.word() == Some("default")
+            || matches!(c.word(), Some("default" | "order"))
     };
     let mut behind = None;
     let alone = c.part(|p| p.parse_data_type()).ok().filter(|_| ends(c));
@@ -254,6 +268,7 @@ pub(in crate::parse) fn routine_kind(c: &mut Cursor<'_>) -> Option<RoutineKind> 
     let kinds = [
         ("function", RoutineKind::Function),
         ("procedure", RoutineKind::Procedure),
+        ("aggregate", RoutineKind::Aggregate),
         ("routine", RoutineKind::Any),
     ];
     kinds.iter().find(|(word, _)| c.take(&[word])).map(|(_, kind)| *kind)
@@ -261,7 +276,7 @@ pub(in crate::parse) fn routine_kind(c: &mut Cursor<'_>) -> Option<RoutineKind> 
 
 pub(in crate::parse) fn routine_name(c: &mut Cursor<'_>) -> Result<RoutineName> {
     let name = c.object_name()?;
-    let args = if c.peek() == Some(&Token::LParen) { Some(arguments(c)?) } else { None };
+    let args = if c.peek() == Some(&Token::LParen) { Some(aggregate_arguments(c)?) } else { None };
     let given = |arg: &Argument| arg.mode != ArgumentMode::Out;
     Ok(RoutineName {
         name,

@@ -262,6 +262,10 @@ fn trigger(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
 fn function_definition(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
     let wanted = oid(args, 0)?;
     if let Some(function) = cx.catalog.function(wanted) {
+        if function.aggregate.is_some() {
+            let message = format!("\"{}\" is an aggregate function", function.name);
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
         return Ok(Datum::text(routine::definition(&names(cx), function)));
     }
     let (Datum::Text(arguments), Datum::Text(result)) =

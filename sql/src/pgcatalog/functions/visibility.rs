@@ -8,7 +8,9 @@ use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlState, extension};
 
 pub(super) const TABLE: &[(&str, ScalarFn)] = &[
-    ("pg_collation_is_visible", |cx, args| builtin_visible(cx, args, "pg_collation")),
+    ("pg_collation_is_visible", |cx, args| {
+        Ok(names(cx).collation_is_visible(oid(args, 0)?).map_or(Datum::Null, Datum::Bool))
+    }),
     ("pg_conversion_is_visible", |cx, args| builtin_visible(cx, args, "pg_conversion")),
     ("pg_function_is_visible", function),
     ("pg_opclass_is_visible", |cx, args| builtin_visible(cx, args, "pg_opclass")),

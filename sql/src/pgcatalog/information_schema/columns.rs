@@ -128,8 +128,10 @@ impl Shown<'_> {
         let data_type = data_type(cx, self.ty.oid);
         let (characters, octets) = lengths(self.ty);
         let (precision, radix, scale) = numeric(self.ty);
-        let other = |row: &&CollationRow| row.oid != Oid::DEFAULT_COLLATION;
-        let under = Registry::get().collation(self.ty.collation).filter(other);
+        let under = cx
+            .catalog
+            .collation_name(self.ty.collation)
+            .filter(|_| self.ty.collation != Oid::DEFAULT_COLLATION);
         let collation = |text: Datum| if under.is_some() { text } else { Datum::Null };
         let domain = (self.declared != self.ty.oid).then(|| types::schema_and_name(&names, self.declared));
         let (udt_schema, udt_name) = types::schema_and_name(&names, self.ty.oid);
@@ -165,8 +167,8 @@ impl Shown<'_> {
             null(),
             null(),
             collation(database(cx)),
-            collation(name("pg_catalog")),
-            optional(under.map(|row| row.name)),
+            optional(under.and_then(|(schema, _)| names.schema(schema))),
+            optional(under.map(|(_, name)| name)),
             if domain.is_some() { database(cx) } else { null() },
             optional(domain.as_ref().map(|(schema, _)| schema)),
             optional(domain.as_ref().map(|(_, name)| name)),

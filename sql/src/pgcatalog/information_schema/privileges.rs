@@ -177,17 +177,19 @@ pub(super) fn any_encoding(collation: &Row) -> bool {
 
 /// `collations`.
 pub(in crate::pgcatalog) fn collations(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
     let row = |collation: &Row| {
+        let schema = if let Datum::Oid(schema) = collation[2] { names.schema(schema) } else { None };
         let known = [
             ("collation_catalog", database(cx)),
-            ("collation_schema", name("pg_catalog")),
+            ("collation_schema", name(schema.unwrap_or_default())),
             ("collation_name", collation[1].clone()),
             ("pad_attribute", name("NO PAD")),
             ("character_set_name", name("UTF8")),
         ];
         named(view, &known)
     };
-    Ok(builtin::rows("pg_collation").iter().filter(|row| any_encoding(row)).map(row).collect())
+    Ok(crate::pgcatalog::collation::rows(cx)?.iter().filter(|row| any_encoding(row)).map(row).collect())
 }
 
 /// `character_sets`: the one of the database.

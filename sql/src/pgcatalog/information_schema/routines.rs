@@ -128,7 +128,11 @@ fn of_user<'a>(cx: &CatalogCx<'_>, function: &'a FunctionDescriptor) -> Routine<
         schema: optional(cx.names().schema(function.schema)),
         name: &function.name,
         specific_name: name(format!("{}_{}", function.name, function.oid)),
-        kind: name(if function.is_procedure { "PROCEDURE" } else { "FUNCTION" }),
+        kind: match function.kind() {
+            'p' => name("PROCEDURE"),
+            'f' => name("FUNCTION"),
+            _ => Datum::Null,
+        },
         returns: if function.is_procedure { Oid::NONE } else { function.returns.oid },
         language: routine::language(function).to_uppercase(),
         body: if super::owns(cx, function.owner) { name(&function.body) } else { Datum::Null },

@@ -13,7 +13,7 @@ fn all_domains<'a>(cx: &CatalogCx<'a>) -> Vec<(&'a TypeDescriptor, &'a Domain)> 
     cx.all(|d| match d {
         Descriptor::Type(ty) => match &ty.definition {
             TypeDefinition::Domain(domain) => Some((ty, domain)),
-            TypeDefinition::Enum { .. } => None,
+            _ => None,
         },
         _ => None,
     })

@@ -8,7 +8,7 @@ use crate::kernels;
 use crate::plan::conjuncts_of;
 use crate::registry::Registry;
 use crate::relational::aggregate::{
-    Call, CallOrder, Compute, aggregate_function, first, float_aggregate, numeric_aggregate,
+    Call, CallOrder, Compute, aggregate_function, first, float_aggregate, kernel_of, numeric_aggregate,
 };
 use crate::relational::error::from_df;
 use crate::relational::key::{KeyClass, group_class, key_class, key_expr};
@@ -183,7 +183,7 @@ impl Lowerer {
         if let Some((function, exprs)) = self.native_call(name, call, &types, &exprs) {
             return Ok(native(&function, exprs, call.distinct && name == "count", filter));
         }
-        let kernel = kernels::aggregate(call.function).map(Compute::Kernel);
+        let kernel = kernel_of(call.function, &call.args, &self.env)?.map(Compute::Kernel);
         let compute = kernel.or_else(|| kernels::hypothetical(call.function).map(Compute::Hypothetical));
         let compute = compute.ok_or_else(|| SqlError::not_built(format!("aggregate {name}")))?;
         if exprs.is_empty() {

@@ -6,6 +6,8 @@ use crate::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, Window
 use crate::kernels;
 use crate::registry::Registry;
 use crate::relational::aggregate::CallOrder;
+use crate::relational::aggregate::kernel_of;
+use crate::relational::env::QueryEnv;
 use crate::relational::error::from_df;
 use crate::relational::key::key_expr;
 use crate::relational::leaf::PlanColumn;
@@ -75,7 +77,7 @@ impl Lowerer {
         let keys = exprs.len();
         let mut functions = vec![];
         for found in calls {
-            functions.push(window_function(found, &mut exprs)?);
+            functions.push(window_function(found, &mut exprs, &self.env)?);
         }
         let frame = self.frame(spec, &mut exprs)?;
         let mut rel = self.subqueries(rel, &mut exprs)?;
@@ -189,12 +191,12 @@ fn is_negative(offset: &Datum) -> bool {
 }
 
 /// The call with its arguments placed among the columns that the operator reads.
-fn window_function(found: &Found, exprs: &mut Vec<Expr>) -> Result<WindowFunction> {
+fn window_function(found: &Found, exprs: &mut Vec<Expr>, env: &QueryEnv) -> Result<WindowFunction> {
     let call = &found.call;
     let name = Registry::get().proc(call.function).map_or("", |p| p.name);
     let not_built = || SqlError::not_built(format!("window function {name}"));
     let what = match call.is_aggregate {
-        true => What::Aggregate(kernels::aggregate(call.function).ok_or_else(not_built)?),
+        true => What::Aggregate(kernel_of(call.function, &call.args, env)?.ok_or_else(not_built)?),
         false => What::named(name).ok_or_else(not_built)?,
     };
     let mut place = |e: &Expr| {

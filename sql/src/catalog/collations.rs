@@ -1,0 +1,33 @@
+//! Collations, PostgreSQL's own and the user's alike.
+
+use super::{CatalogSnapshot, CollationDescriptor, Descriptor};
+use crate::Oid;
+use crate::registry::Registry;
+
+impl CatalogSnapshot {
+    pub fn user_collation(&self, oid: Oid) -> Option<&CollationDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::Collation(collation) => Some(collation),
+            _ => None,
+        }
+    }
+
+    /// The collation of that name in a schema.
+    pub fn collation_in(&self, schema: Oid, name: &str) -> Option<Oid> {
+        let own = Registry::get().collation_named(name).filter(|_| schema == Oid::PG_CATALOG);
+        own.map(|row| row.oid).or_else(|| self.collations.get(&(schema, name.to_owned())).copied())
+    }
+
+    /// The collation that a name without a schema means under a search path.
+    pub fn collation_along(&self, path: &[Oid], name: &str) -> Option<Oid> {
+        [Oid::PG_CATALOG].iter().chain(path).find_map(|schema| self.collation_in(*schema, name))
+    }
+
+    /// Schema and name.
+    pub fn collation_name(&self, oid: Oid) -> Option<(Oid, &str)> {
+        match self.user_collation(oid) {
+            Some(collation) => Some((collation.schema, &collation.name)),
+            None => Registry::get().collation(oid).map(|row| (Oid::PG_CATALOG, row.name)),
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Aggregates of the user: what their function's descriptor has instead of a body.
+
+use crate::Oid;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UserAggregate {
+    pub plain: AggregateMode,
+    /// For frames that move. It has to give the answers of `plain`, which is what runs.
+    pub moving: Option<AggregateMode>,
+    /// Takes a row out of the state of `moving`.
+    pub inverse: Option<Oid>,
+    /// Makes one state of two.
+    pub combine: Option<Oid>,
+    pub sort_operator: Option<Oid>,
+}
+
+/// One way from rows to an answer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AggregateMode {
+    /// The type of the state.
+    pub state: Oid,
+    /// The first state as text; `None`: null.
+    pub initial: Option<String>,
+    /// The function from a state and a row's arguments to the next state.
+    pub transition: Oid,
+    /// The function from the last state to the answer.
+    pub finish: Option<Oid>,
+    /// `finish` also takes a null for each argument, which tells it their types.
+    pub finish_extra: bool,
+    /// PostgreSQL's letter for what `finish` does to the state: r, s or w.
+    pub finish_modify: char,
+    /// Estimated bytes of a state; 0: not told.
+    pub space: i32,
+}
+
+impl UserAggregate {
+    pub fn modes(&self) -> impl Iterator<Item = &AggregateMode> {
+        [&self.plain].into_iter().chain(&self.moving)
+    }
+
+    /// The functions that it is made of.
+    pub fn functions(&self) -> impl Iterator<Item = Oid> {
+        let of_modes = self.modes().flat_map(|mode| [Some(mode.transition), mode.finish]);
+        of_modes.chain([self.inverse, self.combine]).flatten()
+    }
+}
