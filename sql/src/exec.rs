@@ -66,6 +66,7 @@ pub(crate) use search::AscendingSearch;
 use crate::explain::{self, ExplainState};
 use crate::plan::{Plan, PlanKind};
 use crate::relational::{self, RelationalState};
+use crate::txn_error;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -263,49 +264,5 @@ fn finished_tag(kind: &PlanKind) -> String {
         PlanKind::Explain(_) => "EXPLAIN".into(),
         PlanKind::Procedure(_) => "CALL".into(),
         PlanKind::Ddl(_) | PlanKind::Denied(_) => String::new(),
-    }
-}
-
-/// A transaction's error as the client sees it.
-pub fn txn_error(error: txn::Error) -> SqlError {
-    use txn::Error;
-    match error {
-        Error::WriteConflict { .. } => SqlError::new(
-            SqlState::SERIALIZATION_FAILURE,
-            "could not serialize access due to concurrent update",
-        ),
-        Error::ReadConflict { .. } => SqlError::new(
-            SqlState::SERIALIZATION_FAILURE,
-            "could not serialize access due to read/write dependencies among transactions",
-        )
-        .with_detail("Reason code: Rows that this transaction read have changed since.")
-        .with_hint("The transaction might succeed if retried."),
-        Error::DuplicateKey { .. } => {
-            SqlError::new(SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique constraint")
-        }
-        Error::Deadlock { cycle } => {
-            let detail: Vec<String> = cycle.iter().map(lock::waits_for).collect();
-            SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
-                .with_detail(detail.join("\n"))
-                .with_hint("See server log for query details.")
-        }
-        Error::LockTimeout { .. } => {
-            SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
-        }
-        Error::LockNotAvailable { .. } => {
-            SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")
-        }
-        Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
-        Error::ReadOnly => SqlError::new(
-            SqlState::READ_ONLY_SQL_TRANSACTION,
-            "cannot execute statement in a read-only transaction",
-        ),
-        Error::DiskFull => {
-            SqlError::new(SqlState::DISK_FULL, "could not extend storage: No space left on device")
-                .with_hint("Check free disk space.")
-        }
-        Error::Storage(error) => error.into(),
-        Error::OutOfMemory => SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory"),
-        other => SqlError::new(SqlState::SYSTEM_ERROR, other.to_string()),
     }
 }

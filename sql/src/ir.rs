@@ -3,12 +3,17 @@
 //! Close to PostgreSQL's analysed Query: a range table, expressions with types on every node, and
 //! function OIDs in place of names. Columns are named by (range-table index, column number), so no
 //! text name survives binding except for output.
+//!
+//! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes.
 
 mod build;
+pub(crate) mod expand;
+pub(crate) mod rewrite;
 mod walk;
 
 use crate::Oid;
 use crate::types::{Datum, TypeRef};
+use crate::words::LockStrength;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -445,27 +450,6 @@ pub struct RowLock {
     pub range: RangeIndex,
     pub strength: LockStrength,
     pub wait: LockWait,
-}
-
-/// Weakest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LockStrength {
-    KeyShare,
-    Share,
-    NoKeyUpdate,
-    Update,
-}
-
-impl LockStrength {
-    /// As the clause is written.
-    pub fn clause(self) -> &'static str {
-        match self {
-            LockStrength::KeyShare => "FOR KEY SHARE",
-            LockStrength::Share => "FOR SHARE",
-            LockStrength::NoKeyUpdate => "FOR NO KEY UPDATE",
-            LockStrength::Update => "FOR UPDATE",
-        }
-    }
 }
 
 /// What to do about a row that somebody else holds; of several clauses the last one here counts.

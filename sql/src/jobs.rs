@@ -26,9 +26,9 @@ pub(crate) use build::run;
 pub(crate) use publish::give_up;
 pub use record::{JobKind, JobRecord, JobState};
 
-use crate::exec::{CancelToken, txn_error};
+use crate::exec::CancelToken;
 use crate::node::SqlNode;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

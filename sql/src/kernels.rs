@@ -6,7 +6,7 @@
 //! writes in SQL. What stands in no table is not built: `scalar` answers `None`.
 //!
 //! - Numbers: `integer`, `float`, `trigonometry`, `numeric`, `money`; `size` for bytes.
-//! - Texts: `text`, `pattern` (LIKE), `regexp` over `regex`, `format` (`to_char`, `to_date`), `textsearch`,
+//! - Texts: `text`, `pattern` (LIKE), `regexp`, `format` (`to_char`, `to_date`), `textsearch`,
 //!   `collation` (order and case by language) over `locale`.
 //! - `datetime`, `array`, `range`, `json`, `xml`, `bit` (and bytes), `network`, `geometric`, `enums`,
 //!   `system`, `lock` (advisory locks), `lsn`, `uuid`, `crypto`.
@@ -44,7 +44,6 @@ mod network;
 pub mod numeric;
 pub mod pattern;
 mod range;
-mod regex;
 mod regexp;
 pub mod set;
 mod size;
@@ -61,7 +60,6 @@ mod vector;
 mod xml;
 
 pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
-pub(crate) use json::like_regex;
 pub use locale::check_locale;
 
 use crate::catalog::CatalogSnapshot;
@@ -69,7 +67,8 @@ use crate::expr::EvalContext;
 use crate::pgcatalog::privilege::{item_text, read_item};
 use crate::pgcatalog::{Names, functions};
 use crate::registry::{ProcRow, Registry};
-use crate::session::info::{OutputFormat, SessionInfo};
+use crate::session::info::SessionInfo;
+use crate::types::format::OutputFormat;
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;

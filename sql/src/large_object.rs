@@ -14,7 +14,7 @@ mod open;
 mod shown;
 pub(crate) mod store;
 
-pub(crate) use functions::{DESCRIPTION, call, is_one};
+pub(crate) use functions::call;
 pub(crate) use open::{OpenObjects, Since};
 pub(crate) use shown::rows;
 

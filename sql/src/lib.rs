@@ -18,7 +18,9 @@
 //! - `plpgsql`: functions of the user. `extension`: what CREATE EXTENSION brings. `large_object`: bytes without a table.
 //! - `jobs` and the steps of a `saga` go on when their statement's transaction is over. `aside`: where work runs that may
 //!   compute for long.
-//! - `error`, `sqlstate`, `oid`.
+//! - At the bottom: `error` with `txn_error`, `sqlstate`, `oid`, `quote`, `words`, `regex`.
+//!
+//! Imports go down the list of modules in `tests/layers.rs`.
 
 pub mod aside;
 pub mod bind;
@@ -41,6 +43,8 @@ pub mod pgcatalog;
 pub mod plan;
 mod plpgsql;
 pub mod privilege;
+pub mod quote;
+mod regex;
 pub mod registry;
 pub mod relational;
 pub mod saga;
@@ -48,8 +52,11 @@ pub mod session;
 pub mod sqlstate;
 pub mod statistics;
 pub mod table;
+mod txn_error;
 pub mod types;
+pub mod words;
 
 pub use error::{Result, SqlError};
 pub use oid::Oid;
 pub use sqlstate::SqlState;
+pub use txn_error::txn_error;

@@ -18,14 +18,14 @@ pub use sequence::{SequenceState, Sequences};
 pub(crate) use temporary::PREFIX as TEMPORARY_SCHEMA;
 
 use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
-use crate::exec::{Bodies, PendingRows, txn_error};
+use crate::exec::{Bodies, PendingRows};
 use crate::jobs::{self, Jobs};
 use crate::pgcatalog::{CatalogShelf, index_columns};
 use crate::privilege::tell::may_know;
 use crate::saga::Sagas;
 use crate::session::info::SessionInfo;
 use crate::statistics::StatisticsStore;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use txn::TxnDb;
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};

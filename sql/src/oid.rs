@@ -1,5 +1,7 @@
 //! Object identifiers, with the ones of PostgreSQL 15's `pg_type` that the code names.
 
+pub mod derived;
+
 use crate::large_object;
 use serde::{Deserialize, Serialize};
 
@@ -27,13 +29,22 @@ impl Oid {
     /// The first of them. Called by another one, it gives the rows of a query.
     pub const RUN_QUERY: Oid = Oid(Oid::QUERYING.start);
 
+    /// `obj_description(object, 'pg_largeobject')`: these comments lie where no kernel can read them.
+    pub const LARGE_OBJECT_DESCRIPTION: Oid = Oid(15_060);
+
+    /// Whether a function of that OID works on large objects.
+    pub fn is_of_large_objects(self) -> bool {
+        matches!(self.0, 715 | 764 | 765 | 767 | 952..=958 | 964 | 1004 | 3170..=3172 | 3457..=3460)
+            || self == Oid::LARGE_OBJECT_DESCRIPTION
+    }
+
     /// Whether a function of that OID runs statements, and is no expression.
     pub fn runs_statements(self) -> bool {
         self >= Oid::FIRST_USER
             || Oid::RUNNING.contains(&self.0)
             || Oid::QUERYING.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
-            || large_object::is_one(self)
+            || self.is_of_large_objects()
     }
 
     /// `pg_sequence_last_value(regclass)`, which reads the store.

@@ -6,7 +6,7 @@
 //!
 //! - `definition`: every relation with PostgreSQL's columns; `source`: where each gets its rows; `kept`: rows in memory,
 //!   with indexes.
-//! - `builtin`: rows that ship with PostgreSQL; `derived`: OIDs of what has no descriptor.
+//! - `builtin`: rows that ship with PostgreSQL.
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
@@ -29,7 +29,6 @@ mod database;
 mod definition;
 pub mod deparse;
 mod depend;
-pub mod derived;
 mod expression;
 mod extension;
 pub mod functions;

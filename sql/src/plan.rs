@@ -55,8 +55,8 @@ pub use tables::{Locks, TableUse};
 
 use crate::catalog::CatalogSnapshot;
 use crate::explain::ExplainPlan;
+use crate::ir::Query;
 use crate::parse::Statement;
-use crate::relational::RelationalPlan;
 use crate::types::TypeRef;
 use crate::{Oid, SqlError};
 use std::sync::Arc;
@@ -187,5 +187,17 @@ impl Plan {
             && self.catalog.database == catalog.database
             && self.catalog.version == catalog.version
             && self.catalog.local_version == catalog.local_version
+    }
+}
+
+/// A query for the relational path.
+#[derive(Debug)]
+pub struct RelationalPlan {
+    pub(crate) query: Query,
+}
+
+impl RelationalPlan {
+    pub fn new(query: Query) -> RelationalPlan {
+        RelationalPlan { query }
     }
 }

@@ -1,6 +1,5 @@
 //! Who may do what: ownership, membership in roles, privilege lists, and the check of a statement.
 //!
-//! - `set`: privileges as a set, with PostgreSQL's letters; what each kind of object has.
 //! - `member`: which roles a role belongs to, and whose rights it has.
 //! - `object`: an object's owner and list, what a role may do with it, the 42501 for what it may not.
 //! - `acl`: privilege lists changed by GRANT and REVOKE. `default`: lists that new objects begin with.
@@ -13,8 +12,6 @@ pub mod default;
 pub mod member;
 pub(crate) mod need;
 pub mod object;
-mod set;
 pub(crate) mod tell;
 
 pub use object::{Object, Rights};
-pub use set::{ObjectKind, Privileges};

@@ -1,10 +1,10 @@
 //! The relational path: every query that the point path does not take, run by DataFusion.
 //!
 //! The way of a query:
-//! 1. `RelationalPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
+//! 1. `plan::RelationalPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
 //!    values as constants.
 //! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
-//!    `rewrite` walks trees; `scalar`, `key`, `aggregate` are our functions in that plan.
+//!    `scalar`, `key`, `aggregate` are our functions in that plan.
 //! 3. `engine` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives).
@@ -23,13 +23,12 @@ mod aggregate;
 mod apply;
 mod column;
 mod columns;
-pub(crate) mod decimal;
+mod decimal;
 mod decode;
 mod door;
 mod engine;
 mod env;
 mod error;
-mod expand;
 mod explain;
 mod first;
 mod held;
@@ -41,7 +40,6 @@ mod lock_rows;
 mod lower;
 mod memory;
 mod recursive;
-pub(crate) mod rewrite;
 mod run;
 mod scalar;
 mod scan;
@@ -58,7 +56,6 @@ mod window;
 pub(crate) use aggregate::{CallOrder, compare_keys};
 pub use engine::Engine;
 pub use env::GivenRows;
-pub(crate) use expand::expand_ranges;
 pub(crate) use explain::explain;
 pub(crate) use first::{in_list, key_subquery};
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};
@@ -68,15 +65,3 @@ pub(crate) use run::{RelationalState, run};
 pub(crate) use set_function::{SetFunction, side_by_side, table_function};
 
 use crate::ir::Query;
-
-/// A query for the relational path.
-#[derive(Debug)]
-pub struct RelationalPlan {
-    pub(crate) query: Query,
-}
-
-impl RelationalPlan {
-    pub fn new(query: Query) -> RelationalPlan {
-        RelationalPlan { query }
-    }
-}

@@ -27,5 +27,5 @@ pub use index::{Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use nested::{push_item, push_value};
 pub(crate) use successor::Successor;
 pub(crate) use system::system_value;
-pub(crate) use value::{has_key, has_nested_key, is_oid_like};
+pub(crate) use value::{has_key, has_nested_key};
 pub use value::{key_kind, push_key, storable};

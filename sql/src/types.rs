@@ -2,7 +2,7 @@
 //! storage kind; `datum` is a value, `TypeRef` what an expression's type is.
 //!
 //! - `types::input` / `types::output`: text form; `types::recv` / `types::send`: binary form. They
-//!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too.
+//!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too, `format` the settings.
 //! - `family`: the types that stand in a file of their own each, one registry line a family.
 //! - `compare`, `equal`, `hash`: the default btree and hash order (`order`).
 //! - `apply_typmod`, `typmod_in`, `format_type`: modifiers (`typmod`).
@@ -17,6 +17,7 @@ pub mod datum;
 pub mod enums;
 pub(crate) mod family;
 pub mod float;
+pub mod format;
 pub mod geometric;
 pub(crate) mod hstore;
 pub(crate) mod int_query;
@@ -41,7 +42,7 @@ pub(crate) mod vector;
 pub mod xml;
 
 pub use datum::{ArrayDim, ArrayValue, Bound, Datum, Interval, Numeric, NumericSign, RangeValue, TimeTz};
-pub use enums::{EnumLabel, EnumLabels};
+pub use enums::{EnumLabel, EnumLabels, EnumValue};
 pub use io::{BuiltinTypes, Io, TypeLookup, relabel};
 pub use order::{compare, equal, hash};
 pub use record::{Record, RowField, RowShape};
@@ -49,7 +50,7 @@ pub use typmod::{
     apply_typmod, builtin_type_named, format_type, format_type_be, interval_typmod, typmod_in, typmod_out,
 };
 
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::{Oid, Result};
 use serde::{Deserialize, Serialize};
 

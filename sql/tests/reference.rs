@@ -1,5 +1,6 @@
 //! The reference pages in `docs/` say what the code says, and nothing else. `UPDATE_GOLDEN=1` rewrites them.
 
+mod errors;
 mod functions;
 mod settings;
 

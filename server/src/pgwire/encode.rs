@@ -10,7 +10,7 @@ use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResp
 use pgwire::messages::startup::{
     Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey,
 };
-use sql::pgcatalog::derived::relation_of_row_type;
+use sql::oid::derived::relation_of_row_type;
 use sql::plan::OutputColumn;
 use sql::session::{Formats, Notification, run};
 use sql::{Oid, SqlError};

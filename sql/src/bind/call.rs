@@ -428,7 +428,7 @@ impl Binder<'_> {
         if function == OBJ_DESCRIPTION
             && matches!(&args[1].kind, ExprKind::Const(Datum::Text(class)) if *class == "pg_largeobject")
         {
-            function = large_object::DESCRIPTION;
+            function = Oid::LARGE_OBJECT_DESCRIPTION;
             args.truncate(1);
         }
         let ty = self.base_type(self.ty(result));

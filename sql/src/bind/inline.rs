@@ -6,13 +6,15 @@
 use super::coerce::place;
 use super::volatility::may_change;
 use super::{Binder, NamedParam, ParamTypes};
-use crate::catalog::{FunctionArg, FunctionDescriptor, FunctionLanguage};
-use crate::ir::{Bound, Distinct, Expr, ExprKind, Offset, Query, Subquery, SubqueryId, SubqueryKind};
+use crate::catalog::{FunctionArg, FunctionDescriptor};
+use crate::ir::{
+    Bound, Distinct, Expr, ExprKind, Offset, Query, Subquery, SubqueryId, SubqueryKind, rewrite,
+};
 use crate::parse::{self, Body};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
 use crate::registry::{CastContext, Registry, Volatility};
-use crate::relational::rewrite;
 use crate::types::{Datum, TypeRef};
+use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result, plpgsql};
 
 /// Levels and nodes of an expression with bodies in the places of calls. A body that reads its argument twice doubles

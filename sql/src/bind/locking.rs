@@ -3,10 +3,10 @@
 use super::Binder;
 use super::coerce::place;
 use crate::ir::{
-    Distinct, Expr, ExprKind, FromItem, JoinKind, LockStrength, LockWait, Query, RangeIndex, RangeKind,
-    RowLock,
+    Distinct, Expr, ExprKind, FromItem, JoinKind, LockWait, Query, RangeIndex, RangeKind, RowLock,
 };
 use crate::parse::{LockName, read_locking};
+use crate::words::LockStrength;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{LockClause, NonBlock};
 

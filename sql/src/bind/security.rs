@@ -7,18 +7,16 @@ use super::dml::Parts;
 use super::scope::Clause;
 use super::stored::Names;
 use super::{BindContext, Binder, ParamTypes};
-use crate::catalog::{
-    CatalogSnapshot, Descriptor, Policy, PolicyCommand, PolicyCondition, StoredQuery, TableDescriptor,
-};
+use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
 use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, FromItem, ModifyKind, Query, RangeColumn, RangeEntry,
     RangeIndex, RangeKind, RowCheck, RowRule, Target,
 };
-use crate::parse;
 use crate::privilege::member::{has_rights_of, is_superuser};
 use crate::session::SessionInfo;
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::PolicyCommand;
+use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
 

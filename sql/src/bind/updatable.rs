@@ -4,8 +4,9 @@
 use super::Binder;
 use crate::catalog::{Descriptor, TableDescriptor, ViewDescriptor};
 use crate::ir::{Distinct, Expr, ExprKind, FromItem, Query, RangeIndex, RangeKind, Target};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
 use crate::types::TypeRef;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 

@@ -6,14 +6,12 @@ use super::scope::Clause;
 use super::stored::Names;
 use super::{Binder, ParamTypes, neutrally};
 use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
-use crate::ir::{Expr, ExprKind, Offset};
-use crate::parse;
-use crate::privilege::Privileges;
+use crate::ir::{Expr, ExprKind, Offset, rewrite};
 use crate::privilege::object::require_schema;
 use crate::registry::CastContext;
-use crate::relational::rewrite;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState, parse};
 
 impl<'a> Binder<'a> {
     /// The functions of a name that take so many arguments, the first schema's first.

@@ -5,12 +5,13 @@
 //! data directory names the features that its records carry, each before the first such record is written
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
-use super::{CatalogSnapshot, Descriptor, Fires, TableDescriptor, Trigger, TriggerEvent};
+use super::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::large_object::store as large_object;
 use crate::registry::RangeRow;
 use crate::table::has_nested_key;
 use crate::types::TypeRef;
+use crate::words::{Fires, TriggerEvent};
 use std::sync::Arc;
 
 /// Something in a record that a reader must not pass over.
@@ -265,7 +266,7 @@ mod tests {
             fields::<ExtendedStatistics>(),
             fields::<Trigger>(),
             fields::<TriggerConstraint>(),
-            fields::<EnumValue>(),
+            fields::<crate::types::EnumValue>(),
             fields::<Domain>(),
             fields::<MaterializedView>(),
             fields::<StoredQuery>(),

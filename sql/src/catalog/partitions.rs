@@ -2,7 +2,7 @@
 
 use super::{CatalogSnapshot, Descriptor, Partition, PartitionBound, RangeEdge, TableDescriptor};
 use crate::Oid;
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_literal};
 
 impl CatalogSnapshot {
     /// The partitions of a table, oldest first.

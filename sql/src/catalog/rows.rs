@@ -3,7 +3,7 @@
 
 use super::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor};
 use crate::Oid;
-use crate::pgcatalog::derived;
+use crate::oid::derived;
 use crate::types::{RowField, RowShape};
 use smol_str::SmolStr;
 use std::sync::Arc;

@@ -64,7 +64,7 @@ impl CatalogStore {
         let mut scan = view.scan(prefix_span(&table_prefix(DESCRIPTORS, 0)), Direction::Forward);
         let mut block = KvBlock::default();
         loop {
-            let more = scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::exec::txn_error)?;
+            let more = scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::txn_error)?;
             for (key, value) in block.iter() {
                 let (database, descriptor) = decode(key, value)?;
                 by_database.entry(database).or_default().push(descriptor);
@@ -358,7 +358,7 @@ pub async fn abandoned(view: &ReadView) -> Result<Vec<(Key, Span)>> {
     let prefix = table_prefix(ABANDONED, 0);
     let mut scan = view.scan(prefix_span(&prefix), Direction::Forward);
     let (mut block, mut found) = (KvBlock::default(), vec![]);
-    while scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::exec::txn_error)? {
+    while scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::txn_error)? {
         for (key, hi) in block.iter() {
             let lo = KeyReader::new(&key[prefix.len()..]).read_bytes(ColumnOrder::KEY)?;
             let lo = lo.ok_or_else(|| SqlError::internal("abandoned storage without its first key"))?;

@@ -8,7 +8,6 @@ use crate::ir::{
     Bound, ColumnRef, Expr, ExprKind, FromItem, InsertSource, Modify, ModifyKind, Overriding, Query,
     RangeColumn, RangeEntry, RangeIndex, RangeKind, Target,
 };
-use crate::kernels::text::quote_identifier;
 use crate::node::schema_name;
 use crate::parse::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
@@ -16,6 +15,7 @@ use crate::privilege::member::{
     EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_rights_of,
 };
 use crate::privilege::need;
+use crate::quote::quote_identifier;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

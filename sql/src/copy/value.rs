@@ -70,7 +70,7 @@ fn days_in(year: i32, month: i32) -> i32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::info::OutputFormat;
+    use crate::types::format::OutputFormat;
 
     /// The short cuts read what the input functions read.
     #[test]

@@ -127,7 +127,7 @@ fn check_function(
         _ if function.returns_set => "cast function must not return a set",
         _ => {
             let object = crate::privilege::Object::function(function);
-            let execute = crate::privilege::Privileges::EXECUTE;
+            let execute = crate::words::Privileges::EXECUTE;
             return object.require(cx.txn.catalog().snapshot(), cx.info.role, execute, &function.name);
         }
     };

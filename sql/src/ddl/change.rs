@@ -3,11 +3,11 @@
 use super::partition;
 use crate::catalog::store::{descriptor_key, encode, name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::{ExecContext, txn_error};
+use crate::exec::ExecContext;
 use crate::extension::{self, Known};
 use crate::privilege::default;
 use crate::privilege::member::has_rights_of;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::time::Duration;
 use tokio::time::Instant;
 use txn::{Key, LatestSource, LockMode, LockObject, TableMode, WaitPolicy};

@@ -6,12 +6,13 @@ use super::stored::{StoredText, kept_text};
 use super::{change, exclusion, foreign_key, partition, rewrite, table as tables};
 use crate::bind::{Kept, bind_condition};
 use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Deferral, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
+    CatalogSnapshot, CheckConstraint, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
 };
 use crate::exec::ExecContext;
 use crate::expr::compile;
 use crate::ir::ExprKind;
 use crate::types::TypeRef;
+use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     CheckConstraint as AstCheck, ColumnOption, ConstraintUsingIndex, ForeignKeyConstraint, Ident,

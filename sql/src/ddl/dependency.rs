@@ -16,7 +16,8 @@ use crate::catalog::{
 };
 use crate::expr::domain_row;
 use crate::extension::{self, Known};
-use crate::pgcatalog::{class_of, derived};
+use crate::oid::derived;
+use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
 use crate::types::TypeRef;
 

@@ -6,7 +6,8 @@ use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionD
 use crate::exec::ExecContext;
 use crate::extension::{self, Known, PLPGSQL};
 use crate::parse::definition::{AlterAction, CreateExtension};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 

@@ -1,8 +1,8 @@
 //! Rows and index entries made from existing rows, into storage that is new: sorted and written in bulk.
 
 use super::rewrite::could_not_create;
-use crate::exec::{ExecContext, first_taken, txn_error};
-use crate::{Oid, Result};
+use crate::exec::{ExecContext, first_taken};
+use crate::{Oid, Result, txn_error};
 use txn::{Load, RunWrite};
 
 /// Fills the primary storage or indexes of a table, each under a number of the caller's.

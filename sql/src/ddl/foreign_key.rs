@@ -5,12 +5,13 @@ use super::index::{column_number, current};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
 use crate::catalog::{
-    CatalogSnapshot, Deferral, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor,
+    CatalogSnapshot, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor,
 };
 use crate::exec::{ExecContext, Hold};
 use crate::plan::ForeignKeyPlan;
+use crate::privilege::Object;
 use crate::privilege::need::may_use;
-use crate::privilege::{Object, Privileges};
+use crate::words::{Deferral, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ConstraintCharacteristics, ConstraintReferenceMatchKind, DeferrableInitial, ForeignKeyConstraint, Ident,

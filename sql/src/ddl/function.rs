@@ -3,13 +3,14 @@
 use super::names::{self, display, fold, parts};
 use super::{change, rewrite, routine, stored, temporary};
 use crate::bind::{SupportFunction, support_function};
-use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor, FunctionLanguage};
+use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
 use crate::exec::ExecContext;
 use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
 use crate::plpgsql::{self, Variables};
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
+use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
 

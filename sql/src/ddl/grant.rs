@@ -9,7 +9,8 @@ use crate::large_object::store;
 use crate::parse::access::{Grant, RoleName, Targets};
 use crate::pgcatalog::Names;
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
-use crate::privilege::{Object, ObjectKind, Privileges, default, object};
+use crate::privilege::{Object, default, object};
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&'static str> {
@@ -67,8 +68,7 @@ fn named(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<std:
         ObjectKind::Database => catalog.database(last).ok_or_else(|| names::no_database(last))?.oid,
         ObjectKind::Type => {
             let names = Names { catalog, session: cx.info };
-            let quoted: Vec<String> =
-                name.iter().map(|n| crate::kernels::text::quote_identifier(n)).collect();
+            let quoted: Vec<String> = name.iter().map(|n| crate::quote::quote_identifier(n)).collect();
             let shown = quoted.join(".");
             if let Some(found) = names.find_type(&shown) {
                 found

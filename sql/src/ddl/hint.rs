@@ -3,10 +3,11 @@
 
 use super::change;
 use super::column::no_column;
-use crate::catalog::{Descriptor, IndexDescriptor, ReplicaIdentity, TableDescriptor};
+use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::parse::definition::ColumnHint;
 use crate::pgcatalog::{Names, type_storage};
+use crate::words::ReplicaIdentity;
 use crate::{Result, SqlError, SqlState};
 
 /// PostgreSQL's greatest statistics target.

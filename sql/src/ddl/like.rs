@@ -4,12 +4,11 @@ use super::constraint::primary_key;
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
 use super::table::{Definition, owned_sequence};
-use crate::catalog::{
-    Column, Deferral, Descriptor, IndexColumn, IndexDescriptor, IndexState, SequenceDescriptor,
-};
+use crate::catalog::{Column, Descriptor, IndexColumn, IndexDescriptor, IndexState, SequenceDescriptor};
 use crate::exec::ExecContext;
-use crate::pgcatalog::derived;
-use crate::privilege::{Object, Privileges};
+use crate::oid::derived;
+use crate::privilege::Object;
+use crate::words::{Deferral, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint, DataType, Ident, TableConstraint};
 

@@ -3,8 +3,8 @@
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::pgcatalog::virtual_named;
-use crate::privilege::Privileges;
 use crate::privilege::object::require_schema;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 use std::sync::Arc;

@@ -5,9 +5,11 @@ use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor, Policy, R
 use crate::exec::ExecContext;
 use crate::parse::access::RoleName;
 use crate::pgcatalog::Names;
+use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;
-use crate::privilege::{Object, Privileges, acl::default_list, default, member};
+use crate::privilege::{Object, default, member};
 use crate::session::SessionInfo;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 

@@ -11,10 +11,10 @@ use crate::catalog::{
 use crate::exec::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::Bound;
-use crate::kernels::text::{quote_identifier, quote_literal};
 use crate::node::schema_name;
 use crate::parse::definition::AlterAction;
 use crate::plan::{Around, PlanContext, plan_modify};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

@@ -5,10 +5,11 @@ use super::rewrite::with_binder;
 use super::stored::named_by_oid;
 use super::{change, index, partition, role};
 use crate::bind::{bind_policy, names_in_policy};
-use crate::catalog::{Descriptor, Policy, PolicyCommand, StoredRelation, TableDescriptor};
+use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::parse::access::RoleName;
 use crate::parse::definition::{CreatePolicy, PolicyTerms};
+use crate::words::PolicyCommand;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 

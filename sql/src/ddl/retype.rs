@@ -180,7 +180,7 @@ fn cannot_cast(
             .with_hint("You might need to add an explicit cast.");
     }
     let message = format!("column \"{column}\" cannot be cast automatically to type {ty}");
-    let quoted = crate::kernels::text::quote_identifier(column);
+    let quoted = crate::quote::quote_identifier(column);
     let written = if to.typmod < 0 { ty } else { written.to_string().to_lowercase() };
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
         .with_hint(format!("You might need to specify \"USING {quoted}::{written}\"."))

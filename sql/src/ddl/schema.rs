@@ -6,7 +6,8 @@ use crate::catalog::{Descriptor, SchemaDescriptor};
 use crate::exec::ExecContext;
 use crate::parse::access::RoleName;
 use crate::parse::definition::AlterAction;
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, SchemaName};
 

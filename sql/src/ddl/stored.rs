@@ -7,10 +7,10 @@ use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
-use crate::kernels::text::quote_identifier;
-use crate::privilege::{self, Privileges};
+use crate::quote::quote_identifier;
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use crate::words::Privileges;
+use crate::{Oid, Result, privilege};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 

@@ -3,7 +3,7 @@
 use super::names::{fold, made_up};
 use super::{change, composite, constraint, like, partition, sequence, stored, temporary, typed, volatility};
 use crate::catalog::{
-    Column, Descriptor, Identity, OnCommit, Persistence, RowLayout, SequenceDescriptor, TableDescriptor,
+    Column, Descriptor, Identity, Persistence, RowLayout, SequenceDescriptor, TableDescriptor,
 };
 use crate::exec::ExecContext;
 use crate::ir::ExprKind;
@@ -12,6 +12,7 @@ use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{is_table_type, like_options};
 use crate::parse::sequence_name;
 use crate::types::TypeRef;
+use crate::words::OnCommit;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     ColumnDef, ColumnOption, CreateTable, CreateTableOptions, DataType, GeneratedAs, HiveDistributionStyle,
@@ -246,7 +247,7 @@ pub(super) fn new_column(
         ));
     }
     let ty = ty(cx)?;
-    let own_row = crate::pgcatalog::derived::row_type(definition.table.oid);
+    let own_row = crate::oid::derived::row_type(definition.table.oid);
     composite::refuse_member(cx.txn.catalog().snapshot(), &name, ty, own_row)?;
     let number = i16::try_from(definition.table.columns.len() + 1)
         .map_err(|_| SqlError::new(SqlState::TOO_MANY_COLUMNS, "too many columns"))?;

@@ -7,12 +7,12 @@ use crate::catalog::store::insert;
 use crate::catalog::{
     CatalogSnapshot, DatabaseDescriptor, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor,
 };
-use crate::exec::{ExecContext, txn_error};
+use crate::exec::ExecContext;
 use crate::large_object::store::spans as large_objects;
 use crate::node::TEMPORARY_SCHEMA;
 use crate::privilege::member::has_rights_of;
 use crate::table::storage_of;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView};

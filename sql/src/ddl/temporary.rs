@@ -1,13 +1,13 @@
 //! The session's own schema, `pg_temp_n`: made by the first temporary object, found before the search
 //! path, and dropped with all it holds when the session ends (`node::temporary`).
 
-use super::change;
-use super::dependency;
 use super::names::{parts, qualified, target as permanent_target};
-use crate::catalog::{Descriptor, OnCommit, SchemaDescriptor};
+use super::{change, dependency};
+use crate::catalog::{Descriptor, SchemaDescriptor};
 use crate::exec::ExecContext;
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
 use crate::session::info::Behalf;
+use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

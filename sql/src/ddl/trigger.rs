@@ -2,16 +2,13 @@
 
 use super::names::{self, display, fold};
 use super::{change, function};
-use crate::bind;
-use crate::catalog::{
-    Descriptor, Fires, TableDescriptor, Trigger, TriggerConstraint, TriggerEvent, TriggerTiming,
-};
+use crate::catalog::{Descriptor, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::ExecContext;
 use crate::ir::{ExprKind, RangeIndex};
 use crate::parse::definition::CreateTrigger;
 use crate::plan::trigger_condition;
-use crate::privilege::{self, Privileges};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
+use crate::{Oid, Result, SqlError, SqlState, bind, privilege};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> Result<()> {

@@ -1,9 +1,10 @@
 //! TRUNCATE: the table takes fresh storage; the old one is deleted with the same commit.
 
 use super::{change, index, names, partition, table};
-use crate::catalog::{Descriptor, SequencePosition, TableDescriptor, TriggerTiming};
+use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
 use crate::exec::{ExecContext, trigger};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
+use crate::words::{Privileges, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use storage::engine::Span;

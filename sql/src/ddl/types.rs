@@ -4,11 +4,12 @@ use super::names::{display, fold, missing, new_schema, parts, path, schema_named
 use super::stored::{granted_text, kept_text};
 use super::{change, composite, drop, owner, rewrite, temporary};
 use crate::catalog::{
-    CheckConstraint, Column, Descriptor, Domain, EnumValue, TableDescriptor, TypeDefinition, TypeDescriptor,
+    CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor,
 };
 use crate::exec::{ExecContext, TableReader};
 use crate::expr::{EvalContext, domain_row};
 use crate::parse::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
+use crate::types::EnumValue;
 
 use crate::{Oid, Result, SqlError, SqlState, extension};
 use sqlparser::ast::{Expr, Ident, ObjectName, TableConstraint};

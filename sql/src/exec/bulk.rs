@@ -4,14 +4,14 @@
 //! Unique keys are claimed together (`txn::Load::claim`): who is writing one is waited for. What the rows refer to is
 //! looked up at the end (`references`), as PostgreSQL does.
 
-use super::{AscendingSearch, ExecContext, Hold, References, Timing, exclusion, txn_error};
+use super::{AscendingSearch, ExecContext, Hold, References, Timing, exclusion};
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
 use crate::node::duplicate_key;
 use crate::plan::ModifyPlan;
 use crate::table::{IndexCodec, RowEncoder};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
 use txn::{Key, Load, ReadView, Run, RunWrite, TxnDb};
 
 pub(crate) struct BulkRows {

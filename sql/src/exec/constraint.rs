@@ -1,17 +1,17 @@
 //! What a changed row has to pass by itself: NOT NULL, CHECK, generated columns.
 
+use super::ExecContext;
 use super::select::row_text;
-use super::{ExecContext, txn_error};
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::expr::EvalContext;
 use crate::ir::RowRule;
-use crate::kernels::text::quote_identifier;
 use crate::node::schema_name;
 use crate::plan::{ModifyPlan, Plan};
 use crate::privilege::tell::{Told, may_know, told};
+use crate::quote::quote_identifier;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use smallvec::SmallVec;
 use txn::{Key, LatestSource};
 

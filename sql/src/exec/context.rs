@@ -245,7 +245,7 @@ impl TxnHandle {
 
     /// The transaction reads at a snapshot from elsewhere. To be called before anything else.
     pub fn read_at(&mut self, node: &SqlNode, ts: Ts) -> Result<()> {
-        self.begin(node).read_at(ts).map_err(crate::exec::txn_error)?;
+        self.begin(node).read_at(ts).map_err(crate::txn_error)?;
         self.locks.identity.reads_at(ts, None);
         Ok(())
     }
@@ -391,7 +391,7 @@ impl TxnHandle {
     /// Forgets a savepoint; what came after it stays.
     pub fn release(&mut self, savepoint: Savepoint) -> Result<()> {
         match &mut self.open {
-            Some(txn) => txn.release(savepoint.id).map_err(crate::exec::txn_error),
+            Some(txn) => txn.release(savepoint.id).map_err(crate::txn_error),
             None => Ok(()),
         }
     }
@@ -407,7 +407,7 @@ impl TxnHandle {
         self.locks.rollback_to(savepoint.locks);
         self.large_objects.rollback_to(savepoint.large_objects);
         match &mut self.open {
-            Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::exec::txn_error),
+            Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),
         }
     }

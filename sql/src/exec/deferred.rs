@@ -1,17 +1,16 @@
 //! When constraints are checked: what SET CONSTRAINTS said, and what waits for the transaction's end. What waits counts
 //! against the node's memory for queries.
 
-use super::ExecContext;
 use super::exclusion::{self, Excluded};
 use super::foreign_key::{self, Cause, Missing};
 use super::shared_key::{self, Shared};
-use super::trigger;
 use super::waiting::WaitingKeys;
 use super::waiting_triggers::{WaitingTrigger, WaitingTriggers};
-use crate::catalog::Deferral;
+use super::{ExecContext, trigger};
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
 use crate::relational::{Engine, HeldBytes};
+use crate::words::Deferral;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -10,8 +10,8 @@ mod pending;
 
 pub(crate) use pending::{PendingRows, Published};
 
+use super::ExecContext;
 use super::deferred::Timing;
-use super::{ExecContext, txn_error};
 use crate::expr::EvalContext;
 use crate::kernels::CallContext;
 use crate::node::schema_name;
@@ -19,7 +19,7 @@ use crate::pgcatalog::index_columns;
 use crate::privilege::tell::may_know;
 use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
 use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, txn_error};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::engine::{Direction, Span};

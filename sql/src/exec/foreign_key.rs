@@ -7,14 +7,14 @@
 use super::children::has_children;
 use super::read::{as_type, table_cursor};
 use super::select::row_text;
-use super::{ExecContext, Hold, References, txn_error};
+use super::{ExecContext, Hold, References};
 use crate::expr::EvalContext;
 use crate::node::schema_name;
 use crate::plan::{ForeignKeyPlan, ModifyPlan};
 use crate::privilege::tell::may_know;
 use crate::table::{IndexSource, TableCodec, push_key};
 use crate::types::{self, Datum};
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::ColumnOrder;

@@ -2,16 +2,16 @@
 
 use super::{ExecContext, MayEnd, Progress, RowSink, inner};
 use crate::bind::concrete_function;
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor, FunctionLanguage};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::EvalContext;
 use crate::kernels::system::sequence_of;
 use crate::kernels::{self, CallContext};
 use crate::plan::{CallPlan, Plan};
 use crate::plpgsql::{self, Answer, Block, Returned, Variables};
-use crate::privilege::Privileges;
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
+use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result, SqlError, SqlState, large_object, saga};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -78,7 +78,7 @@ pub(crate) async fn call_function(
         let [Datum::Text(query)] = &args[..] else { return Err(SqlError::internal("no query to run")) };
         return Box::pin(inner::queried(query, cx)).await;
     }
-    if large_object::is_one(function) {
+    if function.is_of_large_objects() {
         return Box::pin(large_object::call(function, args, cx)).await.map(|answer| vec![answer]);
     }
     if function < Oid::FIRST_USER {

@@ -4,9 +4,9 @@
 use super::{AllRows, ExecContext, Progress, lock, start};
 use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
-use crate::kernels::text::quote_literal;
 use crate::parse::{self, Body, SessionStatement, SetScope, Statement};
 use crate::plan::{self, OutputColumn, Plan, PlanContext};
+use crate::quote::quote_literal;
 use crate::session::{SessionInfo, joined};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -4,15 +4,16 @@
 //! newest version counts, under whatever key it is now (`follow`): the condition is asked again of it, and a row that
 //! no longer fits is left out.
 
-use super::{ExecContext, txn_error};
+use super::ExecContext;
 use crate::catalog::store::descriptor_key;
 use crate::expr::EvalContext;
-use crate::ir::{LockStrength, LockWait, RowLock};
+use crate::ir::{LockWait, RowLock};
 use crate::plan::{Plan, TableRead};
 use crate::session::SessionInfo;
-use crate::session::locks::mode_name;
+use crate::txn_error::mode_name;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::LockStrength;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use storage::Ts;
 use txn::{DeadlockEdge, Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};
@@ -235,17 +236,4 @@ impl TableRead {
         let condition = self.recheck.as_ref().or(self.filter.as_ref());
         condition.map_or(Ok(true), |condition| condition.passes(eval, values))
     }
-}
-
-/// One line of a deadlock's detail.
-pub(super) fn waits_for(edge: &DeadlockEdge) -> String {
-    let mode = edge.mode.map_or("ShareLock", mode_name);
-    let what = match LockObject::of_key(&edge.key) {
-        Some(LockObject::Table { database, table }) => format!("relation {table} of database {database}"),
-        Some(LockObject::Advisory { database, high, low, pair }) => {
-            format!("advisory lock [{database},{high},{low},{}]", 1 + u8::from(pair))
-        }
-        None => format!("transaction {}", edge.owner),
-    };
-    format!("Process {} waits for {mode} on {what}; blocked by process {}.", edge.waiter, edge.holder)
 }

@@ -21,7 +21,6 @@ mod targets;
 
 pub(crate) use copied::CopiedRows;
 
-use super::constraint;
 use super::deferred::Timing;
 use super::foreign_key::{self, Missing};
 use super::lock::{Known, lock_target};
@@ -30,8 +29,7 @@ use super::select::{self, SelectState, project};
 use super::sequence::fetch_for_row;
 use super::source::column_value;
 use super::trigger::{Changed, ChangedTable};
-use super::{BulkRows, ExecContext, Progress, RowSink, shared_key, txn_error};
-use crate::catalog::{TriggerEvent, TriggerTiming};
+use super::{BulkRows, ExecContext, Progress, RowSink, constraint, shared_key};
 use crate::expr::EvalContext;
 use crate::kernels::CallContext;
 use crate::node::duplicate_key;
@@ -41,7 +39,8 @@ use crate::plan::{
 use crate::relational::{self, GivenRows, HeldRows, RelationalState};
 use crate::table::{Entry, IndexCodec, TableCodec};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::{TriggerEvent, TriggerTiming};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use storage::Ts;

@@ -1,12 +1,11 @@
 //! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index.
 
-use super::txn_error;
 use crate::aside::let_others_go;
 use crate::expr::EvalContext;
 use crate::plan::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 use crate::table::{IndexCodec, TableCodec, push_key};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
 use storage::engine::{Direction, Span};
 use storage::key::{KeyWriter, Nulls, prefix_end};
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};

@@ -7,11 +7,11 @@
 use super::deferred::Timing;
 use super::foreign_key::{missing_parent, parent_exists, parent_lookup_key};
 use super::packed::{push_values, read_values};
-use super::{AscendingSearch, ExecContext, txn_error};
+use super::{AscendingSearch, ExecContext};
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
 use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, txn_error};
 use rustc_hash::FxHashSet;
 use smallvec::SmallVec;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Many look-ups in key order: by a scan beside them while they lie close together, singly otherwise.
 
-use super::txn_error;
-use crate::Result;
+use crate::{Result, txn_error};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use storage::engine::{Direction, Span};

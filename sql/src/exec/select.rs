@@ -3,12 +3,12 @@
 use super::lock::take_found;
 use super::read::{Cursor, whole_key};
 use super::sequence::fetch_for_row;
-use super::{ExecContext, Progress, RowSink, txn_error};
+use super::{ExecContext, Progress, RowSink};
 use crate::expr::{Compiled, EvalContext};
 use crate::kernels::CallContext;
 use crate::plan::{Access, Bound, Plan, SelectPlan, TableRead};
 use crate::types::{self, Datum};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use txn::{Key, Lookup};
 

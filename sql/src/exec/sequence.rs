@@ -7,10 +7,10 @@ use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor};
 use crate::expr::{Compiled, EvalContext};
 use crate::kernels::system::sequence_of;
 use crate::node::SqlNode;
-use crate::privilege::Privileges;
 use crate::privilege::need::require_sequence;
 use crate::session::SessionInfo;
 use crate::types::Datum;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use txn::Access;
 

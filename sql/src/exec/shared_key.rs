@@ -5,13 +5,13 @@
 //! `UPDATE t SET id = id + 1` gets through. So every key is there once when the transaction commits, and the commit
 //! validates it as any other unique key.
 
+use super::ExecContext;
 use super::deferred::{ConstraintState, Timing};
-use super::{ExecContext, txn_error};
-use crate::catalog::Deferral;
 use crate::node::duplicate_key;
 use crate::relational::Engine;
 use crate::table::{Entry, IndexCodec};
-use crate::{Oid, Result, SqlError};
+use crate::words::Deferral;
+use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use std::sync::Arc;
 use txn::{Key, LockMode, WaitPolicy};

@@ -3,15 +3,15 @@
 use super::modify::Change;
 use super::waiting_triggers::WaitingTrigger;
 use super::{ExecContext, MayEnd, deferred};
-use crate::bind;
-use crate::catalog::{CatalogSnapshot, Column, Trigger, TriggerEvent as Event, TriggerTiming as Timing};
+use crate::catalog::{CatalogSnapshot, Column, Trigger};
+use crate::oid::derived::{row_array, row_type};
 use crate::pgcatalog::Names;
-use crate::pgcatalog::derived::{row_array, row_type};
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
 use crate::plpgsql::{self, Record, Returned, Variables};
 use crate::table::TableCodec;
 use crate::types::{ArrayDim, ArrayValue, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
+use crate::{Oid, Result, SqlError, SqlState, bind};
 use std::sync::Arc;
 
 impl Change<'_, '_> {

@@ -3,11 +3,11 @@
 //! Savepoints keep what was there when they were opened: the triggers hang on each other, the newest first, and a
 //! savepoint costs one pointer.
 
-use crate::catalog::TriggerEvent;
 use crate::plan::TriggerPlan;
 use crate::relational::bytes_of;
 use crate::table::TableCodec;
 use crate::types::Datum;
+use crate::words::TriggerEvent;
 use std::sync::Arc;
 
 /// Bytes of a trigger that waits, without its rows.

@@ -5,11 +5,10 @@ use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, SPREAD,
     Subscript,
 };
-use crate::kernels;
 use crate::registry::Registry;
-use crate::table::is_oid_like;
+use crate::types::scalar::is_oid_like;
 use crate::types::{Coercion, Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, kernels};
 
 /// Says which slot of the row a column is; `None`: the column cannot be read here.
 pub type Slots<'a> = &'a dyn Fn(ColumnRef) -> Option<usize>;

@@ -3,9 +3,9 @@
 use super::backfill::{self, Step};
 use super::publish::{give_up, publish};
 use super::{Job, JobKind, JobRecord, JobState, Order, Phase, ended_by, is_stop};
-use crate::exec::{CancelToken, txn_error};
+use crate::exec::CancelToken;
 use crate::node::SqlNode;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError, SqlState, txn_error};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

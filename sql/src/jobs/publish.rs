@@ -5,10 +5,10 @@ use super::{Job, JobKind, JobRecord, JobState, Order, successor, unless_conflict
 use crate::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
 use crate::catalog::{Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor};
 use crate::ddl::retyped_sequence;
-use crate::exec::{CancelToken, txn_error};
+use crate::exec::CancelToken;
 use crate::node::SqlNode;
 use crate::table::storage_of;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::Span;

@@ -3,8 +3,7 @@
 //! Value: format byte 1, then JSON of `JobRecord`. Fields are only added, with a default.
 
 use crate::catalog::store::{job_key, jobs_span};
-use crate::exec::txn_error;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
 use storage::engine::Direction;
 use txn::{KvBlock, ReadView, Transaction};

@@ -1,13 +1,12 @@
 //! Rows that a table's successor cannot have.
 
 use super::JobRecord;
-use crate::exec::txn_error;
 use crate::expr::EvalContext;
 use crate::kernels::CallContext;
 use crate::node::SqlNode;
 use crate::session::SessionInfo;
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, txn_error};
 use storage::engine::Direction;
 use txn::{KvBlock, ReadView};
 

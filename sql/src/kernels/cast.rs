@@ -3,7 +3,7 @@
 
 use super::args::{self, integer, integer_range, numeric};
 use super::{CallContext, Table};
-use crate::table::is_oid_like;
+use crate::types::scalar::is_oid_like;
 use crate::types::{Coercion, Datum, Numeric, TypeRef, apply_typmod, order};
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -15,7 +15,6 @@ mod rows;
 mod store;
 
 pub(super) use build::{iso, list, object};
-pub(crate) use path::like_regex;
 pub(super) use rows::{SETS, populated};
 
 use super::Table;

@@ -3,7 +3,8 @@
 use super::args::{int4, int8};
 use super::{CallContext, Table};
 use crate::session::effects::Effect;
-use crate::session::locks::{Advisory, mode_name};
+use crate::session::locks::Advisory;
+use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use txn::LockScope::{Session, Transaction};

@@ -1,9 +1,9 @@
 //! Functions over regular expressions: the operators, `regexp_…`, `substring`, SIMILAR TO.
 
 use super::args::{int4, invalid, text};
-use super::regex::{Flags, Regex, Span};
 use super::set::{Rows, SetTable};
 use super::{CallContext, Table};
+use crate::regex::{Flags, Regex, Span};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

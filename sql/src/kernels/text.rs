@@ -7,7 +7,6 @@ mod format;
 mod quote;
 mod unicode;
 
-pub use quote::{quote_identifier, quote_literal};
 pub(super) use quote::{quote_literal_any, quote_nullable_any};
 
 use super::args::{self, bytes, int4, integer_range, invalid, text};

@@ -3,7 +3,7 @@
 
 use super::args::{self, text};
 use super::{CallContext, Table, json};
-use crate::session::info::XmlBinary;
+use crate::types::format::XmlBinary;
 use crate::types::xml::{Declaration, XmlOption, check, declaration, printed};
 use crate::types::{Datum, xml};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,8 +1,8 @@
 //! The bytes of a large object: pieces of it, page by page.
 
 use super::store::{PAGE, numbers_of, page_key, pages_from, remove_pages};
-use crate::exec::{ExecContext, txn_error};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::exec::ExecContext;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use storage::engine::Direction;
 use txn::{KvBlock, LockMode, ReadView, WaitPolicy};
 

@@ -3,21 +3,12 @@
 use super::{bytes, missing, store};
 use crate::exec::ExecContext;
 use crate::kernels::args;
-use crate::privilege::Privileges;
 use crate::registry::Registry;
 use crate::types::Datum;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use store::LargeObject;
 use txn::{LockMode, ReadView};
-
-/// `obj_description(object, 'pg_largeobject')`: these comments lie where no kernel can read them.
-pub(crate) const DESCRIPTION: Oid = Oid(15_060);
-
-/// Whether a function is one of these.
-pub(crate) fn is_one(function: Oid) -> bool {
-    let others = matches!(function.0, 715 | 764 | 765 | 767 | 964 | 1004 | 3170..=3172 | 3457..=3460);
-    others || matches!(function.0, 952..=958) || function == DESCRIPTION
-}
 
 /// The bits of a mode.
 const READ: i32 = 0x40000;
@@ -89,7 +80,7 @@ pub(crate) async fn call(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'
             let error = SqlError::not_built(format!("{name} with a file of the server"));
             return Err(error.with_hint(format!("Use \\{name} of psql, or {name} of the client's library.")));
         }
-        _ if function == DESCRIPTION => {
+        _ if function == Oid::LARGE_OBJECT_DESCRIPTION => {
             let view = cx.txn.view(cx.node);
             let comment = store::comment(&view, cx.info.database, oid(0)?).await?;
             comment.map_or(Datum::Null, Datum::text)

@@ -2,11 +2,11 @@
 
 use super::PG_LARGEOBJECT;
 use super::store::{self, PAGE};
-use crate::exec::{CatalogSource, txn_error};
+use crate::exec::CatalogSource;
 use crate::pgcatalog::privilege::acl;
 use crate::pgcatalog::{KeyValues, Names, Row};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use storage::engine::{Direction, Span};
 use txn::KvBlock;
 

@@ -9,10 +9,11 @@
 //! Whoever writes pages holds the object's row, so that nobody removes it meanwhile.
 
 use crate::catalog::{AclItem, Feature};
-use crate::exec::{ExecContext, txn_error};
+use crate::exec::ExecContext;
+use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
-use crate::privilege::{Object, ObjectKind};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::ObjectKind;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, table_prefix};

@@ -2,11 +2,10 @@
 
 use crate::catalog::store::insert;
 use crate::catalog::{AclItem, DatabaseDescriptor, Descriptor, Membership, RoleDescriptor, SchemaDescriptor};
-use crate::exec::txn_error;
 use crate::privilege::member::DATABASE_OWNER;
-use crate::privilege::{ObjectKind, Privileges};
 use crate::registry::table;
-use crate::{Oid, Result, SqlError};
+use crate::words::{ObjectKind, Privileges};
+use crate::{Oid, Result, SqlError, txn_error};
 use std::sync::Arc;
 use txn::{TxnDb, TxnOptions};
 

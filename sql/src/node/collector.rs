@@ -6,9 +6,8 @@
 //! record goes. A crash in between finds the record again, and erasing twice changes nothing.
 
 use super::SqlNode;
-use crate::Result;
 use crate::catalog::store;
-use crate::exec::txn_error;
+use crate::{Result, txn_error};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;

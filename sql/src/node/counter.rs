@@ -2,8 +2,7 @@
 //! reserves. A value is never given twice; a restart skips the rest of a block.
 
 use crate::catalog::store::counter_key;
-use crate::exec::txn_error;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, txn_error};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -8,8 +8,7 @@
 
 use super::{RunningXid, XidStatus};
 use crate::catalog::store::{prepared_key, prepared_span};
-use crate::exec::txn_error;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -3,8 +3,7 @@
 
 use crate::catalog::SequenceDescriptor;
 use crate::catalog::store::sequence_key;
-use crate::exec::txn_error;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -4,8 +4,7 @@
 use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
 use crate::catalog::{CatalogSnapshot, Change, Descriptor};
-use crate::exec::txn_error;
-use crate::{Oid, Result};
+use crate::{Oid, Result, txn_error};
 use std::sync::Arc;
 use txn::{Transaction, TxnOptions};
 

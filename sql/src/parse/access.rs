@@ -5,7 +5,7 @@ mod role;
 
 use super::cursor::Cursor;
 use super::definition::{RoutineKind, RoutineName, routine_kind, routine_name};
-use crate::privilege::{ObjectKind, Privileges};
+use crate::words::{ObjectKind, Privileges};
 use crate::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 

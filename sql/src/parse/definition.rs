@@ -23,7 +23,7 @@ use super::Statement;
 use super::access::RoleName;
 use super::cursor::Cursor;
 use super::place::check_tablespace;
-use crate::catalog::{Fires, ReplicaIdentity};
+use crate::words::{Fires, ReplicaIdentity};
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, DataType, Expr, Ident, ObjectName, TableConstraint};
 use sqlparser::tokenizer::Token;
@@ -257,7 +257,7 @@ pub struct CreateTableAs {
     pub materialized: bool,
     pub columns: Vec<Ident>,
     pub options: Vec<(String, String)>,
-    pub on_commit: crate::catalog::OnCommit,
+    pub on_commit: crate::words::OnCommit,
     pub query: Box<Statement>,
     pub with_data: bool,
 }

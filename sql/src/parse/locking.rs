@@ -6,7 +6,7 @@
 
 use super::lexer::offset_of;
 use super::rewrite::word_at;
-use crate::ir::LockStrength;
+use crate::words::LockStrength;
 use sqlparser::ast::{LockClause, LockType};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};

@@ -5,7 +5,7 @@ use super::{
     Body, Discard, FetchDirection, Isolation, LockTable, Right, SessionStatement, SetScope, Statement,
     TransactionModes, statement, with_parser,
 };
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::types::{Io, TypeRef, interval_typmod};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;

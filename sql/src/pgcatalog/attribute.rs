@@ -4,10 +4,11 @@ use super::definition::{File, virtual_table_by_oid};
 use super::expression::{Kind, node_tree};
 use super::index::class_name;
 use super::value::{flag, letter, name, no_letter, oid};
-use super::{CatalogCx, Names, Row, derived, privilege};
+use super::{CatalogCx, Names, Row, privilege};
 use crate::catalog::{
     AccessMethod, AclItem, Column, ColumnHints, Descriptor, Identity, IndexDescriptor, TypeDefinition,
 };
+use crate::oid::derived;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result};

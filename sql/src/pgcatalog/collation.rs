@@ -5,7 +5,7 @@ use super::value::{flag, letter, name, oid};
 use super::{CatalogCx, Names, Row, builtin};
 use crate::bind::no_collation;
 use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
-use crate::kernels::text::quote_identifier;
+use crate::quote::quote_identifier;
 use crate::types::Datum;
 use crate::{Oid, Result};
 

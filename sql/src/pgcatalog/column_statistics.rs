@@ -4,9 +4,10 @@ use super::value::name;
 use super::{CatalogCx, Row};
 use crate::bind::is_subject;
 use crate::catalog::{Column, Descriptor, TableDescriptor};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
 use crate::statistics::ColumnStatistics;
 use crate::types::{Datum, input};
+use crate::words::Privileges;
 use crate::{Oid, Result};
 
 /// Rows of a table for `pg_class`; -1: never analyzed.

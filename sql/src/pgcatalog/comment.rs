@@ -5,8 +5,9 @@ use super::collation::PG_COLLATION;
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use super::value::{name, oid};
-use super::{CatalogCx, Row, builtin, derived};
+use super::{CatalogCx, Row, builtin};
 use crate::catalog::{Column, Descriptor, TableDescriptor, TypeDefinition};
+use crate::oid::derived;
 use crate::types::Datum;
 use crate::{Oid, Result};
 

@@ -5,11 +5,12 @@ use super::expression::{self, Kind, Style, node_tree};
 use super::value::{flag, letter, name, named, oid, oids, smallints};
 use super::{CatalogCx, Row, builtin};
 use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Deferral, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction,
+    CatalogSnapshot, CheckConstraint, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction,
     TableDescriptor, TypeDefinition,
 };
 use crate::registry::Registry;
 use crate::types::Datum;
+use crate::words::Deferral;
 use crate::{Oid, Result};
 
 struct Constraint<'a> {

@@ -3,8 +3,8 @@
 use super::value::{flag, letter, name, oid};
 use super::{CatalogCx, Row, privilege};
 use crate::catalog::{DefaultAcl, Descriptor};
-use crate::privilege::ObjectKind;
 use crate::types::Datum;
+use crate::words::ObjectKind;
 use crate::{Oid, Result};
 
 /// `pg_default`.

@@ -5,12 +5,13 @@ use super::expression::{self, Kind, Style};
 use super::index::class_name;
 use crate::Oid;
 use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Deferral, Descriptor, Domain, ForeignKey, IndexColumn, IndexDescriptor,
+    CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn, IndexDescriptor,
     ReferentialAction, TableDescriptor, TypeDefinition,
 };
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
 use crate::session::SessionInfo;
+use crate::words::Deferral;
 
 /// A constraint of a table, found by OID.
 pub(super) enum Constraint<'a> {

@@ -10,11 +10,12 @@ use super::functions::bound_view;
 use super::relation::PG_CLASS;
 use super::value::{flag, letter, name, oid};
 use super::views::own_views;
-use super::{CatalogCx, Row, builtin, derived, virtual_table};
+use super::{CatalogCx, Row, builtin, virtual_table};
 use crate::bind::functions_kept;
 use crate::catalog::{
     Column, Descriptor, ExtensionDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor,
 };
+use crate::oid::derived;
 use crate::privilege::need::relations_read;
 use crate::registry::{RangeRow, Registry};
 use crate::types::Datum;

@@ -19,10 +19,10 @@ use crate::ir::{
     BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, GivenSlot, Query,
     ROW_COLLATION_KEY, RangeColumn, RangeEntry, RangeKind, RowCompareOp, SessionValue, Subscript,
 };
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::{OperatorKind, Registry};
 use crate::session::SessionInfo;
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef, record};
 use crate::{Oid, Result};
 

@@ -21,9 +21,10 @@ use super::value::{name, optional, yes};
 use super::views::own_views;
 use super::{CatalogCx, Row, functions, sequence};
 use crate::catalog::{AclItem, Column, Descriptor, Membership, TableDescriptor};
+use crate::privilege::Object;
 use crate::privilege::member::{has_rights_of, is_member};
-use crate::privilege::{Object, ObjectKind};
 use crate::types::{Datum, format_type};
+use crate::words::ObjectKind;
 use crate::{Oid, Result};
 
 fn database(cx: &CatalogCx<'_>) -> Datum {

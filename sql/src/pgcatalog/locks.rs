@@ -4,7 +4,7 @@
 
 use super::{CatalogCx, Row};
 use crate::node::PreparedInfo;
-use crate::session::locks::mode_name;
+use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result};
 use txn::{LockEntry, LockObject, LockedThing, TableMode};

@@ -1,10 +1,11 @@
 //! Names of objects as a session sees them: in and out of the `reg…` types, search path, visibility.
 
 use super::definition::{File, virtual_table, virtual_table_by_oid};
-use super::{derived, reg};
+use super::reg;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::kernels::CallContext;
-use crate::kernels::text::quote_identifier;
+use crate::oid::derived;
+use crate::quote::quote_identifier;
 use crate::registry::{OperatorRow, ProcRow, Registry};
 use crate::session::info::SessionInfo;
 use crate::types::{self, Datum, EnumLabels, RowShape, TypeLookup, TypeRef};

@@ -6,7 +6,7 @@ use super::index::operator_class;
 use super::value::{count, flag, int2vector, letter, named, oid, oidvector};
 use super::{CatalogCx, Names, Row, VirtualTable};
 use crate::catalog::{Column, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::types::Datum;
 use crate::{Oid, Result};
 

@@ -6,7 +6,7 @@ use super::value::{flag, int2vector, letter, name, named, oid, oids, optional};
 use super::{CatalogCx, Names, Row, VirtualTable};
 use crate::bind::bind_policy;
 use crate::catalog::{ExtendedStatistics, Policy, PolicyCondition, TableDescriptor};
-use crate::kernels::text::quote_identifier;
+use crate::quote::quote_identifier;
 use crate::types::Datum;
 use crate::{Oid, Result};
 

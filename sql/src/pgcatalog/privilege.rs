@@ -2,8 +2,9 @@
 
 use super::Names;
 use crate::catalog::{AclItem, CatalogSnapshot};
-use crate::privilege::{Object, ObjectKind, Privileges};
+use crate::privilege::Object;
 use crate::types::Datum;
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// One alternative of a privilege argument: `SELECT WITH GRANT OPTION`.

@@ -14,7 +14,7 @@ use crate::ir::{
     FromItem, JoinKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, SetOp, SetOpKind, SortKey,
     Subquery, SubqueryKind, Target, WindowCall, WindowSpec,
 };
-use crate::kernels::text::quote_identifier;
+use crate::quote::quote_identifier;
 use crate::registry::Registry;
 use crate::types::Datum;
 

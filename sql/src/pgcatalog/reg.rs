@@ -2,7 +2,7 @@
 
 use super::names::{Names, split};
 use super::{Row, builtin, routine};
-use crate::kernels::text::quote_identifier;
+use crate::quote::quote_identifier;
 use crate::registry::{OperatorRow, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -3,10 +3,11 @@
 use super::definition::{INFORMATION_SCHEMA, virtual_table_by_oid, virtual_tables};
 use super::names::{builtin_index, builtin_indexes};
 use super::value::{count, flag, letter, name, oid, optional, texts};
-use super::{CatalogCx, Names, Row, VirtualTable, column_statistics, derived, partition, privilege};
-use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, Persistence, ReplicaIdentity, TableDescriptor};
-use crate::privilege::{ObjectKind, Privileges};
+use super::{CatalogCx, Names, Row, VirtualTable, column_statistics, partition, privilege};
+use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, Persistence, TableDescriptor};
+use crate::oid::derived;
 use crate::types::Datum;
+use crate::words::{ObjectKind, Privileges, ReplicaIdentity};
 use crate::{Oid, Result};
 use std::sync::OnceLock;
 

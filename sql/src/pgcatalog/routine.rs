@@ -2,11 +2,12 @@
 
 use super::value::{count, flag, letter, letters, name, named, oid, oids, oidvector, texts};
 use super::{CatalogCx, Names, Row, builtin, definition, expression, privilege};
-use crate::catalog::{Descriptor, FunctionArg, FunctionDescriptor, FunctionLanguage};
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::catalog::{Descriptor, FunctionArg, FunctionDescriptor};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::{ProcKind, Registry};
 use crate::session::settings::split_identifiers;
 use crate::types::{Datum, TypeRef};
+use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
 
 /// Columns of `pg_proc` by position.

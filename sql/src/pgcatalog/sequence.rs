@@ -4,9 +4,9 @@ use super::value::{flag, name, oid, optional};
 use super::{CatalogCx, Row};
 use crate::Result;
 use crate::catalog::{Descriptor, SequenceDescriptor};
-use crate::privilege::Privileges;
 use crate::privilege::need::require_sequence;
 use crate::types::Datum;
+use crate::words::Privileges;
 
 /// All sequences, by OID.
 pub(super) fn all<'a>(cx: &CatalogCx<'a>) -> Vec<&'a SequenceDescriptor> {

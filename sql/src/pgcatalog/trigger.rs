@@ -6,9 +6,10 @@ use super::information_schema::{owns, sees_constraints};
 use super::value::{count, flag, int2vector, letter, name, named, oid, optional};
 use super::{CatalogCx, Names, Row, VirtualTable, definition, routine};
 use crate::Result;
-use crate::catalog::{Deferral, Fires, TableDescriptor, Trigger, TriggerEvent, TriggerTiming};
-use crate::kernels::text::{quote_identifier, quote_literal};
+use crate::catalog::{TableDescriptor, Trigger};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::types::Datum;
+use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
 
 /// Events in the order that definitions name them: word and bit of `tgtype`.
 const EVENTS: [(TriggerEvent, &str, i16); 4] = [

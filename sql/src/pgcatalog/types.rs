@@ -2,10 +2,11 @@
 
 use super::definition::INFORMATION_SCHEMA;
 use super::value::{flag, letter, name, oid};
-use super::{CatalogCx, Names, Row, builtin, derived, expression, privilege};
-use crate::catalog::{AccessMethod, Descriptor, Domain, EnumValue, TypeDefinition, TypeDescriptor};
+use super::{CatalogCx, Names, Row, builtin, expression, privilege};
+use crate::catalog::{AccessMethod, Descriptor, Domain, TypeDefinition, TypeDescriptor};
+use crate::oid::derived;
 use crate::registry::{RangeRow, Registry};
-use crate::types::Datum;
+use crate::types::{Datum, EnumValue};
 use crate::{Oid, Result};
 
 /// Columns of `pg_type` that a domain does not share with its base type, by position.

@@ -7,7 +7,8 @@ use crate::bind::{self, ParamTypes};
 use crate::catalog::FunctionColumn;
 use crate::expr::{Compiled, compile};
 use crate::ir::{ExprKind, Query};
-use crate::privilege::{Object, Privileges};
+use crate::privilege::Object;
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast;
 

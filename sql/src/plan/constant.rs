@@ -4,11 +4,10 @@
 use super::PlanContext;
 use crate::bind::{self, ParamTypes};
 use crate::expr::{EvalContext, compile};
-use crate::ir::{Bound, Expr, ExprKind};
+use crate::ir::{Bound, Expr, ExprKind, rewrite};
 use crate::kernels::CallContext;
 use crate::parse::Statement;
 use crate::registry::{Registry, Volatility};
-use crate::relational::rewrite;
 
 /// Whether a query has a constant that ends in an error. To be asked when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {

@@ -21,10 +21,10 @@ use crate::catalog::{Column, Descriptor, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, InsertSource, Modify, ModifyKind, OnConflict, Overriding,
-    Query, RangeIndex, RowRule,
+    Query, RangeIndex, RowRule, rewrite,
 };
+use crate::plan::RelationalPlan;
 use crate::plpgsql::Block;
-use crate::relational::{RelationalPlan, rewrite};
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

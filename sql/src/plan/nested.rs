@@ -29,11 +29,11 @@ use super::access::TableRead;
 use super::table_read::is_volatile;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, Query, RangeKind, SortKey, TableFunction};
-use crate::kernels;
+use crate::ir::{Distinct, Expr, ExprKind, Query, RangeKind, SortKey, TableFunction, rewrite};
+use crate::plan::RelationalPlan;
 use crate::registry::Registry;
-use crate::relational::{CallOrder, RelationalPlan, is_sortable, rewrite};
-use crate::{Oid, Result};
+use crate::relational::{CallOrder, is_sortable};
+use crate::{Oid, Result, kernels};
 use asked::Asking;
 
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use crate::ir::{
     Bound, ColumnRef, Cte, CteBody, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex,
     RangeKind, Target,
 };
-use crate::relational::RelationalPlan;
+use crate::plan::RelationalPlan;
 
 /// The parts in their order, the statement itself among them.
 #[derive(Debug)]

@@ -4,8 +4,9 @@
 use super::select::is_one_select;
 use super::table_read::has_volatile;
 use crate::bind::conjuncts_of;
-use crate::ir::{ColumnRef, CteBody, Expr, ExprKind, FromItem, JoinKind, Query, RangeIndex, RangeKind};
-use crate::relational::rewrite;
+use crate::ir::{
+    ColumnRef, CteBody, Expr, ExprKind, FromItem, JoinKind, Query, RangeIndex, RangeKind, rewrite,
+};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;

@@ -4,7 +4,8 @@
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Bound, CteBody, LockStrength, Modify, Query, RangeIndex, RangeKind};
+use crate::ir::{Bound, CteBody, Modify, Query, RangeIndex, RangeKind};
+use crate::words::LockStrength;
 use txn::{LockObject, TableMode};
 
 /// A table in a plan.

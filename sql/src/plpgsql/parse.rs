@@ -6,10 +6,10 @@ use super::ast::{
     Block, CASE_SUBJECT, Command, Condition, Declaration, Declared, Diagnostic, Handler, Into, Loop, Piece,
     Place, Raise, Source, Step, Steps,
 };
-use crate::catalog::FunctionLanguage;
 use crate::node::Ending;
 use crate::parse::Cursor;
 use crate::parse::lexer::{end_of, offset_of, tokens};
+use crate::words::FunctionLanguage;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! taking a grant option away takes what was granted by it, or fails.
 
 use super::object::{Object, Rights};
-use super::{ObjectKind, Privileges};
 use crate::catalog::{AclItem, CatalogSnapshot};
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// What a GRANT or REVOKE does to the items of one grantor.

@@ -1,10 +1,11 @@
 //! ALTER DEFAULT PRIVILEGES: the privilege lists that a role's new objects begin with. Those for one
 //! schema stand in its descriptor, those for everywhere in the database's.
 
+use super::Object;
 use super::acl::default_list;
-use super::{Object, ObjectKind};
 use crate::Oid;
 use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor};
+use crate::words::ObjectKind;
 
 /// The kind under which defaults for an object of `kind` are kept.
 fn kept_as(kind: ObjectKind) -> ObjectKind {

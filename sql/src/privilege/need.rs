@@ -3,9 +3,9 @@
 //!
 //! What stands inside a view is asked of the view's owner, the view itself of whoever reads it.
 
+use super::Object;
 use super::member::is_superuser;
 use super::object::{denied, denied_relation};
-use super::{Object, ObjectKind, Privileges};
 use crate::bind::functions_kept;
 use crate::catalog::{CatalogSnapshot, Column, Descriptor};
 use crate::ir::{
@@ -14,6 +14,7 @@ use crate::ir::{
 };
 use crate::pgcatalog::{VirtualTable, builtin_acl, virtual_table_by_oid};
 use crate::registry::{ProcRow, Registry};
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! An object as privileges see it, and what a role may do with it.
 
 use super::member::{self, READ_ALL_DATA, Through, WRITE_ALL_DATA, roles_of};
-use super::{ObjectKind, Privileges};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, TableDescriptor};
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Owner and privilege list of an object; without a list it has its kind's default.

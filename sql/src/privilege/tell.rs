@@ -1,10 +1,11 @@
 //! What a role may be told: of rows, in errors, the values that it could read itself or has given in the statement; of the
 //! server, not where its files are.
 
+use super::Object;
 use super::member::{READ_ALL_SETTINGS, has_rights_of};
-use super::{Object, Privileges};
 use crate::bind::is_subject;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Whether a role could read these columns of any row; column 0 is an expression over some of them.

@@ -18,7 +18,7 @@
 //! infinities exist, and no value is too long. Where the order is not PostgreSQL's, `key` gives a
 //! column that can be compared.
 
-use crate::table::is_oid_like;
+use crate::types::scalar::is_oid_like;
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{

@@ -12,19 +12,9 @@ use datafusion::arrow::buffer::{Buffer, NullBuffer};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-/// Tag of a short numeric among the forms of `opaque`.
-pub(crate) const TAG: u8 = 21;
 /// Length and tag as they stand in a view.
-const HEAD: u64 = 12 | (TAG as u64) << 32;
+const HEAD: u64 = 12 | (opaque::SHORT_NUMERIC as u64) << 32;
 const SCALE_AT: u32 = 40;
-
-/// The twelve bytes of a short value.
-pub(crate) fn short(units: Units) -> [u8; 12] {
-    let mut bytes = [0; 12];
-    bytes[..2].copy_from_slice(&[TAG, units.scale]);
-    bytes[4..].copy_from_slice(&units.count.to_le_bytes());
-    bytes
-}
 
 /// The view of a short value.
 pub(crate) fn view(units: Units) -> u128 {

@@ -2,13 +2,13 @@
 
 use super::door::Door;
 use crate::catalog::CatalogSnapshot;
-use crate::exec::{CancelToken, sequence, shown_writer, txn_error};
+use crate::exec::{CancelToken, sequence, shown_writer};
 use crate::expr::EvalContext;
 use crate::ir::GivenSlot;
 use crate::kernels::CallContext;
 use crate::session::SessionInfo;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
 use parking_lot::RwLock;
 use std::fmt;
 use std::sync::Arc;

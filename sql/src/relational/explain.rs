@@ -6,7 +6,6 @@
 
 mod names;
 
-use super::RelationalPlan;
 use super::apply::ApplyExec;
 use super::door::serving;
 use super::engine::Threads;
@@ -18,7 +17,7 @@ use super::unary::UnaryExec;
 use crate::Result;
 use crate::exec::ExecContext;
 use crate::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST, Shown, scan};
-use crate::plan::Plan;
+use crate::plan::{Plan, RelationalPlan};
 use crate::types::Datum;
 use datafusion::common::JoinType;
 use datafusion::physical_plan::ExecutionPlan;

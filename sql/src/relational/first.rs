@@ -6,10 +6,9 @@ use super::column::ColumnReader;
 use super::engine::{Engine, Threads};
 use super::env::QueryEnv;
 use super::lower::Lowerer;
-use super::rewrite;
 use crate::catalog::Descriptor;
 use crate::ir::{
-    Cte, CteBody, Expr, ExprKind, FromItem, Query, RangeKind, RowCompareOp, Subquery, SubqueryKind,
+    Cte, CteBody, Expr, ExprKind, FromItem, Query, RangeKind, RowCompareOp, Subquery, SubqueryKind, rewrite,
 };
 use crate::plan::conjuncts_of;
 use crate::registry::Registry;

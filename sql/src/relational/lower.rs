@@ -32,17 +32,18 @@ pub(crate) use subquery::row_comparison;
 
 use super::env::QueryEnv;
 use super::error::from_df;
-use super::expand::{FIRST_MADE, expand_ranges};
 use super::key::key_expr;
 use super::leaf::PlanColumn;
 use super::limit::LimitWork;
 use super::lock_rows::LockRows;
-use super::rewrite;
 use super::shared::{SharedPlan, WorkTable};
 use super::unary::{UnaryNode, Work};
 use crate::exec::sequence;
 use crate::expr::compile;
-use crate::ir::{ColumnRef, CteBody, Distinct, Expr, ExprKind, Query, RangeIndex, RangeKind, SortKey};
+use crate::ir::expand::{FIRST_MADE, expand_ranges};
+use crate::ir::{
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, Query, RangeIndex, RangeKind, SortKey, rewrite,
+};
 use crate::plan::sequence_calls;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,7 +1,6 @@
 //! Running a relational plan: planned at its first call for the values of its parameters, then
 //! batches come in and rows go out until the sink is full.
 
-use super::RelationalPlan;
 use super::column::ColumnReader;
 use super::door::{Door, Request, serving};
 use super::engine::{Batches, Threads};
@@ -11,7 +10,7 @@ use super::leaf::PlanColumn;
 use super::lower::Lowerer;
 use crate::Result;
 use crate::exec::{ExecContext, Progress, RowSink};
-use crate::plan::Plan;
+use crate::plan::{Plan, RelationalPlan};
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use super::definition::{Column, Definition, Reference, Statement};
 use crate::catalog::CatalogSnapshot;
 use crate::pgcatalog::Names;
 use crate::session::SessionInfo;
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde_json::{Map, Value};

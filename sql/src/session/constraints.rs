@@ -4,8 +4,9 @@ use super::info::SessionInfo;
 use super::lifecycle::Session;
 use super::run;
 use super::utility::{Outcome, done};
-use crate::catalog::{CatalogSnapshot, Deferral, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::exec::{Timing, check_waiting};
+use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
 
 impl Session {

@@ -4,7 +4,6 @@
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use crate::node::{SequenceState, SqlNode};
-use crate::privilege::Privileges;
 use crate::privilege::object::require_schema;
 use crate::session::effects::Effects;
 use crate::session::hub::Sessions;
@@ -12,7 +11,9 @@ use crate::session::kept::Kept;
 use crate::session::locks::SessionLocks;
 use crate::session::random::Random;
 use crate::session::settings::split_identifiers;
+use crate::types::format::OutputFormat;
 use crate::types::xml::XmlOption;
+use crate::words::Privileges;
 use std::sync::Arc;
 
 /// Shared by every part of one statement's execution.
@@ -215,70 +216,6 @@ pub(super) fn usable_schemas(
         }
     }
     found.into()
-}
-
-/// Settings that decide how values read and print.
-#[derive(Clone, Debug, PartialEq)]
-pub struct OutputFormat {
-    pub date_style: DateStyle,
-    pub date_order: DateOrder,
-    pub interval_style: IntervalStyle,
-    pub bytea_output: ByteaOutput,
-    pub xml_option: XmlOption,
-    pub xml_binary: XmlBinary,
-    pub extra_float_digits: i32,
-    pub time_zone: jiff::tz::TimeZone,
-}
-
-impl Default for OutputFormat {
-    fn default() -> OutputFormat {
-        OutputFormat {
-            date_style: DateStyle::Iso,
-            date_order: DateOrder::Mdy,
-            interval_style: IntervalStyle::Postgres,
-            bytea_output: ByteaOutput::Hex,
-            xml_option: XmlOption::Content,
-            xml_binary: XmlBinary::Base64,
-            extra_float_digits: 1,
-            time_zone: jiff::tz::TimeZone::UTC,
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DateStyle {
-    Iso,
-    Sql,
-    Postgres,
-    German,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DateOrder {
-    Mdy,
-    Dmy,
-    Ymd,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IntervalStyle {
-    Postgres,
-    PostgresVerbose,
-    SqlStandard,
-    Iso8601,
-}
-
-/// How bytes stand in XML: `xmlbinary`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum XmlBinary {
-    Base64,
-    Hex,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ByteaOutput {
-    Hex,
-    Escape,
 }
 
 /// Time that a statement has still to sleep. Kernels do not wait; they ask here, and the executor

@@ -4,9 +4,9 @@
 //! executor waits for it, before the row goes out, where a cancel or a timeout reaches the wait.
 
 use super::identity::TxnIdentity;
-use crate::exec::txn_error;
 use crate::node::{PreparedTransactions, SqlNode};
-use crate::{Result, SqlError};
+use crate::txn_error::mode_name;
+use crate::{Result, SqlError, txn_error};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -156,19 +156,5 @@ impl SessionLocks {
         self.rollback_to(0);
         self.in_transaction.store(false, Ordering::Relaxed);
         self.identity.end();
-    }
-}
-
-/// A mode as `pg_locks` and messages write it.
-pub fn mode_name(mode: TableMode) -> &'static str {
-    match mode {
-        TableMode::AccessShare => "AccessShareLock",
-        TableMode::RowShare => "RowShareLock",
-        TableMode::RowExclusive => "RowExclusiveLock",
-        TableMode::ShareUpdateExclusive => "ShareUpdateExclusiveLock",
-        TableMode::Share => "ShareLock",
-        TableMode::ShareRowExclusive => "ShareRowExclusiveLock",
-        TableMode::Exclusive => "ExclusiveLock",
-        TableMode::AccessExclusive => "AccessExclusiveLock",
     }
 }

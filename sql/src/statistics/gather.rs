@@ -3,11 +3,11 @@
 
 use super::{ColumnStatistics, TARGET, TableStatistics};
 use crate::catalog::CatalogSnapshot;
-use crate::exec::{CancelToken, txn_error};
+use crate::exec::CancelToken;
 use crate::node::SqlNode;
 use crate::table::{TableCodec, key_kind};
 use crate::types::{Datum, TypeRef, compare, output};
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

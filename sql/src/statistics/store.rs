@@ -3,8 +3,7 @@
 
 use super::TableStatistics;
 use super::tries::Tries;
-use crate::exec::txn_error;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;

@@ -9,7 +9,7 @@ use super::value::{key_kind, plain_kind_of};
 use crate::bind::bind_operator;
 use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::kernels::text::quote_identifier;
+use crate::quote::quote_identifier;
 use crate::registry::Registry;
 use crate::types::{self, Datum, RangeValue, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -7,10 +7,11 @@
 
 use super::codec::{TableCodec, position};
 use super::index::{Entry, IndexCodec, IndexExpr, IndexSource};
-use crate::catalog::{CatalogSnapshot, Deferral, IndexState, SuccessorDescriptor, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, IndexState, SuccessorDescriptor, TableDescriptor};
 use crate::ddl::{check_violated, contains_nulls};
 use crate::expr::{Compiled, EvalContext};
 use crate::types::{Datum, TypeRef};
+use crate::words::Deferral;
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
 use storage::engine::Span;

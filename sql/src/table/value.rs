@@ -25,6 +25,7 @@ use super::nested;
 use crate::catalog::CatalogSnapshot;
 use crate::registry::Registry;
 use crate::types::family::{is_binary, is_shape, is_textual};
+use crate::types::scalar::is_oid_like;
 use crate::types::scalar::is_reg;
 use crate::types::textsearch::Vector;
 use crate::types::{self, Datum, Interval, Numeric, NumericSign, TypeRef};
@@ -135,11 +136,6 @@ pub(super) fn key_round_trips(ty: Oid) -> bool {
     );
     // User-defined types include domains over any other.
     ty < Oid::FIRST_USER && !is_lossy && key_kind(ty).is_some()
-}
-
-/// Whether values of the type are numbers of objects.
-pub(crate) fn is_oid_like(ty: Oid) -> bool {
-    matches!(ty, Oid::OID | Oid::XID | Oid::CID) || is_reg(ty)
 }
 
 /// Appends a value to a key.

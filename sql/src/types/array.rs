@@ -444,7 +444,7 @@ pub(super) fn recv(io: &Io<'_>, element: Oid, bytes: &[u8]) -> Result<Datum> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::info::OutputFormat;
+    use crate::types::format::OutputFormat;
 
     fn round_trip(ty: Oid, text: &str) -> String {
         let fmt = OutputFormat::default();

@@ -1,7 +1,7 @@
 //! bytea: hex and escape forms.
 
 use super::io::invalid_syntax;
-use crate::session::info::ByteaOutput;
+use crate::types::format::ByteaOutput;
 use crate::{Result, SqlError, SqlState};
 use bytes::Bytes;
 

@@ -81,7 +81,7 @@ pub fn round_micros(micros: i64, precision: i32) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use crate::session::info::{DateOrder, DateStyle, IntervalStyle, OutputFormat};
+    use crate::types::format::{DateOrder, DateStyle, IntervalStyle, OutputFormat};
     use crate::types::{Datum, Interval, Io, TypeRef, builtin_type_named};
 
     /// Each line of `cases.txt`: type, input, and PostgreSQL 15's output or `!` with its error.

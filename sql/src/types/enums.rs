@@ -3,7 +3,7 @@
 
 use super::Datum;
 use crate::Oid;
-use crate::catalog::{EnumValue, TypeDefinition, TypeDescriptor};
+use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 /// A value of an enum.
@@ -15,21 +15,20 @@ pub struct EnumLabel {
     pub text: SmolStr,
 }
 
+/// The identity of an enum's label: renaming it changes neither.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct EnumValue {
+    /// OID of the label's row in `pg_enum`.
+    pub oid: Oid,
+    /// Its place among the labels (`enumsortorder`).
+    pub order: f32,
+}
+
 /// The labels of an enum in order.
 #[derive(Clone, Copy, Debug)]
 pub struct EnumLabels<'a> {
-    labels: &'a [String],
-    values: &'a [EnumValue],
-}
-
-impl TypeDescriptor {
-    /// `None`: the type is no enum.
-    pub fn enum_labels(&self) -> Option<EnumLabels<'_>> {
-        match &self.definition {
-            TypeDefinition::Enum { labels, values } => Some(EnumLabels { labels, values }),
-            _ => None,
-        }
-    }
+    pub labels: &'a [String],
+    pub values: &'a [EnumValue],
 }
 
 impl EnumLabels<'_> {

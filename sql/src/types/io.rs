@@ -1,9 +1,11 @@
 //! Text and binary form of every type: the dispatch by type OID to the families' files.
 
-use super::{ArrayValue, Datum, EnumLabels, Numeric, RowShape, TypeRef};
-use super::{array, bytea, datetime, family, float, json, jsonb, range, record, scalar, text, xml};
+use super::{
+    ArrayValue, Datum, EnumLabels, Numeric, RowShape, TypeRef, array, bytea, datetime, family, float, json,
+    jsonb, range, record, scalar, text, xml,
+};
 use crate::registry::Registry;
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 use std::sync::Arc;

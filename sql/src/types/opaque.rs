@@ -27,7 +27,6 @@ use super::record::FieldNames;
 use super::{
     ArrayDim, ArrayValue, Bound, Datum, EnumLabel, Interval, Numeric, NumericSign, RangeValue, Record, TimeTz,
 };
-use crate::relational::decimal;
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
 
@@ -51,7 +50,7 @@ pub(crate) fn encode(value: &Datum, out: &mut Vec<u8>) {
         Datum::Float8(v) => fixed(out, 6, &v.to_bits().to_le_bytes()),
         Datum::Oid(v) => fixed(out, 7, &v.0.to_le_bytes()),
         Datum::Numeric(v) => match v.units() {
-            Some(units) => out.extend(decimal::short(units)),
+            Some(units) => out.extend(short_numeric(units)),
             None => encode_numeric(v, out),
         },
         Datum::Text(v) => counted(out, 9, v.as_bytes()),
@@ -203,7 +202,7 @@ impl<'b> Reader<'b> {
             }
             19 => Datum::Range(Arc::new(RangeValue::Empty)),
             20 => Datum::Range(Arc::new(RangeValue::Span { lower: self.bound()?, upper: self.bound()? })),
-            decimal::TAG => {
+            SHORT_NUMERIC => {
                 let [scale, _, _] = self.array()?;
                 Datum::Numeric(Numeric::from_units(self.i64()?.into(), scale))
             }
@@ -253,6 +252,17 @@ impl<'b> Reader<'b> {
 
 fn broken() -> SqlError {
     SqlError::internal("broken value in a running query")
+}
+
+/// Tag of a short numeric.
+pub(crate) const SHORT_NUMERIC: u8 = 21;
+
+/// The twelve bytes of a short value.
+fn short_numeric(units: Units) -> [u8; 12] {
+    let mut bytes = [0; 12];
+    bytes[..2].copy_from_slice(&[SHORT_NUMERIC, units.scale]);
+    bytes[4..].copy_from_slice(&units.count.to_le_bytes());
+    bytes
 }
 
 #[cfg(test)]

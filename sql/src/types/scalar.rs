@@ -281,3 +281,8 @@ pub(super) fn vector_in(text: &str, element: Oid) -> Result<Datum> {
     dims.push(super::ArrayDim { len: items.len() as i32, lower: 0 });
     Ok(Datum::Array(std::sync::Arc::new(super::ArrayValue { element, dims, items })))
 }
+
+/// Whether values of the type are numbers of objects.
+pub(crate) fn is_oid_like(ty: Oid) -> bool {
+    matches!(ty, Oid::OID | Oid::XID | Oid::CID) || is_reg(ty)
+}

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use sql::kernels::{aggregate, hypothetical, scalar, set::set_returning};
 use sql::registry::table::catalog;
 use sql::registry::{OperatorKind, OperatorRow, ProcKind, ProcRow, Registry, TypeKind};
-use sql::session::info::OutputFormat;
+use sql::types::format::OutputFormat;
 use sql::types::{Io, TypeRef, format_type};
 use sql::{Oid, SqlState};
 

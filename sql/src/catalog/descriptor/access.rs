@@ -1,7 +1,7 @@
 //! Roles, and who may do what with an object.
 
 use crate::Oid;
-use crate::privilege::{ObjectKind, Privileges};
+use crate::words::{ObjectKind, Privileges};
 use serde::{Deserialize, Serialize};
 
 /// An item of a privilege list.

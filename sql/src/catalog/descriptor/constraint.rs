@@ -1,6 +1,7 @@
 //! Constraints that are no indexes: checks and foreign keys. When constraints of all kinds are checked.
 
 use crate::Oid;
+use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -52,24 +53,6 @@ impl ForeignKey {
             (true, false) => Deferral::OnRequest,
             (true, true) => Deferral::Initially,
         }
-    }
-}
-
-/// Whether the check of a constraint can wait for the end of the transaction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Deferral {
-    /// NOT DEFERRABLE. A unique key is checked row by row.
-    #[default]
-    Never,
-    /// DEFERRABLE: at the end of each statement, unless SET CONSTRAINTS says otherwise.
-    OnRequest,
-    /// DEFERRABLE INITIALLY DEFERRED.
-    Initially,
-}
-
-impl Deferral {
-    pub fn is_deferrable(self) -> bool {
-        self != Deferral::Never
     }
 }
 

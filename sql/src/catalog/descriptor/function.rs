@@ -3,6 +3,7 @@
 use super::{AclItem, UserAggregate};
 use crate::Oid;
 use crate::types::{RowField, RowShape, TypeRef};
+use crate::words::FunctionLanguage;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
@@ -166,12 +167,4 @@ pub struct FunctionArg {
     /// SQL text.
     #[serde(default)]
     pub default: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FunctionLanguage {
-    Sql,
-    PlPgSql,
-    /// The body is the name of a kernel. Only the server makes such functions.
-    Internal,
 }

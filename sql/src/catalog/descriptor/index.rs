@@ -1,8 +1,9 @@
 //! Indexes.
 
-use super::{Deferral, TableDescriptor};
+use super::TableDescriptor;
 use crate::Oid;
 use crate::types::TypeRef;
+use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use super::StoredRelation;
 use crate::Oid;
+use crate::words::PolicyCommand;
 use serde::{Deserialize, Serialize};
 
 /// Who sees and writes which rows of a table.
@@ -49,38 +50,5 @@ impl Policy {
     pub fn check(&self) -> Option<PolicyCondition<'_>> {
         let relations = &self.check_relations;
         self.check.as_deref().map(|text| PolicyCondition { text, relations })
-    }
-}
-
-/// The statements that a policy is for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PolicyCommand {
-    #[default]
-    All,
-    Select,
-    Insert,
-    Update,
-    Delete,
-}
-
-impl PolicyCommand {
-    /// All of them with their word and the letter of `pg_policy`.
-    pub const ALL: [(PolicyCommand, &'static str, char); 5] = [
-        (PolicyCommand::All, "ALL", '*'),
-        (PolicyCommand::Select, "SELECT", 'r'),
-        (PolicyCommand::Insert, "INSERT", 'a'),
-        (PolicyCommand::Update, "UPDATE", 'w'),
-        (PolicyCommand::Delete, "DELETE", 'd'),
-    ];
-
-    pub fn includes(self, command: PolicyCommand) -> bool {
-        self == PolicyCommand::All || self == command
-    }
-
-    pub fn word_and_letter(self) -> (&'static str, char) {
-        Self::ALL
-            .iter()
-            .find(|(known, ..)| *known == self)
-            .map_or(("", ' '), |(_, word, letter)| (word, *letter))
     }
 }

@@ -5,6 +5,7 @@ use super::{
     Trigger, ViewDescriptor,
 };
 use crate::Oid;
+use crate::words::{OnCommit, ReplicaIdentity};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -106,24 +107,6 @@ pub enum Persistence {
     Permanent,
     Unlogged,
     Temporary,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OnCommit {
-    #[default]
-    PreserveRows,
-    DeleteRows,
-    Drop,
-}
-
-/// What tells a replica which row was changed: kept and shown. An index says itself that it is meant.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ReplicaIdentity {
-    #[default]
-    PrimaryKey,
-    Index,
-    Full,
-    Nothing,
 }
 
 /// CREATE STATISTICS.

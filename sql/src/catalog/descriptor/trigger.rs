@@ -1,7 +1,7 @@
 //! Triggers.
 
-use super::Deferral;
 use crate::Oid;
+use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
 use serde::{Deserialize, Serialize};
 
 /// A function that runs when rows of a table change.
@@ -61,28 +61,4 @@ pub struct TriggerConstraint {
     /// FROM: another table that it is about.
     #[serde(default)]
     pub referenced: Option<Oid>,
-}
-
-/// In which sessions a trigger runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fires {
-    #[default]
-    Origin,
-    /// Where `session_replication_role` is `replica`.
-    Replica,
-    Always,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TriggerTiming {
-    Before,
-    After,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TriggerEvent {
-    Insert,
-    Update,
-    Delete,
-    Truncate,
 }

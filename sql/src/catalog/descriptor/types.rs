@@ -2,11 +2,11 @@
 
 use super::{AclItem, CheckConstraint, Column};
 use crate::Oid;
-use crate::types::TypeRef;
+use crate::types::{EnumLabels, EnumValue, TypeRef};
 use serde::{Deserialize, Serialize};
 
 /// A composite type: a relation without rows. As with a table, the type is the relation's row type
-/// (`pgcatalog::derived`).
+/// (`oid::derived`).
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CompositeDescriptor {
     pub oid: Oid,
@@ -54,15 +54,6 @@ pub enum TypeDefinition {
     Multirange,
 }
 
-/// The identity of an enum's label: renaming it changes neither.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct EnumValue {
-    /// OID of the label's row in `pg_enum`.
-    pub oid: Oid,
-    /// Its place among the labels (`enumsortorder`).
-    pub order: f32,
-}
-
 /// A type with constraints over another one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Domain {
@@ -75,4 +66,14 @@ pub struct Domain {
     /// Their expressions call the value `value`.
     #[serde(default)]
     pub checks: Vec<CheckConstraint>,
+}
+
+impl TypeDescriptor {
+    /// `None`: the type is no enum.
+    pub fn enum_labels(&self) -> Option<EnumLabels<'_>> {
+        match &self.definition {
+            TypeDefinition::Enum { labels, values } => Some(EnumLabels { labels, values }),
+            _ => None,
+        }
+    }
 }

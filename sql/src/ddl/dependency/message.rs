@@ -3,8 +3,9 @@
 use super::{Bond, Dependent, Object, column_type, through_array};
 use crate::catalog::Descriptor;
 use crate::exec::ExecContext;
-use crate::kernels::text::quote_identifier;
-use crate::pgcatalog::{Names, class_shown, derived, function_shown};
+use crate::oid::derived;
+use crate::pgcatalog::{Names, class_shown, function_shown};
+use crate::quote::quote_identifier;
 use crate::{Oid, SqlError, SqlState};
 use std::collections::HashSet;
 

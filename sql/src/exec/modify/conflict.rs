@@ -1,13 +1,13 @@
 //! ON CONFLICT: the row that stands in the way, and its update.
 
 use super::Change;
+use crate::exec::ExecContext;
 use crate::exec::exclusion::Candidate;
-use crate::exec::{ExecContext, txn_error};
 use crate::node::schema_name;
 use crate::plan::{ConflictPlan, ConflictUpdate};
 use crate::table::TableCodec;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use txn::Key;
 

@@ -2,7 +2,6 @@
 
 use super::Change;
 use crate::Result;
-use crate::catalog::TriggerTiming;
 use crate::exec::ExecContext;
 use crate::exec::foreign_key::Missing;
 use crate::exec::trigger::Changed;
@@ -10,6 +9,7 @@ use crate::expr::EvalContext;
 use crate::plan::{ModifyPlan, Plan};
 use crate::relational::HeldRows;
 use crate::types::Datum;
+use crate::words::TriggerTiming;
 
 /// What the statement keeps between two rows.
 #[derive(Default)]

@@ -3,10 +3,10 @@
 use super::{Change, Collected};
 use crate::exec::Progress;
 use crate::ir::GivenSlot;
-use crate::plan::RowExprs;
-use crate::relational::{self, GivenRows, RelationalPlan, RelationalState};
+use crate::plan::{RelationalPlan, RowExprs};
+use crate::relational::{GivenRows, RelationalState};
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, relational};
 
 impl Change<'_, '_> {
     /// All rows of a query, over what is handed to it.

@@ -5,13 +5,13 @@ use super::super::read::{Cursor, lookup, whole_key};
 use super::super::select::passes;
 use super::{BATCH, Change, Collected};
 use crate::exec::lock::follow;
-use crate::exec::{shown_writer, txn_error};
+use crate::exec::shown_writer;
 use crate::ir::GivenSlot;
 use crate::plan::{Access, TableRead, TargetQuery, TargetRows};
 use crate::relational::{self, RelationalState};
 use crate::table::system_value;
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, txn_error};
 use txn::{Key, Locked, Lookup, ReadView, WaitPolicy};
 
 /// The rows to change: each with its values, then what the query found with it elsewhere.

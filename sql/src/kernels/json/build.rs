@@ -3,7 +3,7 @@
 use super::{stored, text_of};
 use crate::kernels::args::{self, array, boolean, invalid, text};
 use crate::kernels::{CallContext, Table, hstore};
-use crate::session::info::{DateStyle, OutputFormat};
+use crate::types::format::{DateStyle, OutputFormat};
 use crate::types::json::{self, Json};
 use crate::types::{ArrayValue, Datum, Io, Numeric, jsonb, range};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -6,7 +6,7 @@ mod place;
 use super::{stored, tree};
 use crate::kernels::Table;
 use crate::kernels::args::{boolean, text};
-use crate::kernels::regex::{Flags, Regex};
+use crate::regex::{Flags, Regex};
 use crate::types::Datum;
 use crate::types::json::Json;
 use crate::types::jsonpath::Path;
@@ -83,23 +83,6 @@ fn query_array(args: &[Datum]) -> Result<Datum> {
 
 fn query_first(args: &[Datum]) -> Result<Datum> {
     Call::of(args, false)?.found()?.first().map_or(Ok(Datum::Null), stored)
-}
-
-/// `like_regex` with XQuery's flags: without `s` the dot stops at a newline.
-pub(crate) fn like_regex(pattern: &str, flags: &str, value: &str) -> Result<bool> {
-    let has = |flag| flags.contains(flag);
-    if has('x') && !has('q') {
-        let message = "XQuery \"x\" flag (expanded regular expressions) is not implemented";
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-    }
-    let flags = Flags {
-        ignore_case: has('i'),
-        dot_excludes_newline: !has('s'),
-        line_anchors: has('m'),
-        literal: has('q'),
-        ..Flags::default()
-    };
-    Regex::compile(pattern, flags)?.is_match(value)
 }
 
 pub(super) const TABLE: Table = &[

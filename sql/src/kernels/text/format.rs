@@ -1,8 +1,8 @@
 //! `format`.
 
-use super::quote::{quote_identifier, quote_literal};
 use crate::kernels::args::invalid;
 use crate::kernels::{CallContext, Table};
+use crate::quote::{quote_identifier, quote_literal};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 

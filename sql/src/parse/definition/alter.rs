@@ -4,10 +4,10 @@ use super::{
     AlterAction, ColumnHint, Definition, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
     options, policy, sequence_options,
 };
-use crate::catalog::{Fires, ReplicaIdentity};
 use crate::parse::access::role_name;
 use crate::parse::cursor::Cursor;
 use crate::parse::place::check_tablespace;
+use crate::words::{Fires, ReplicaIdentity};
 use crate::{Result, SqlError};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;

@@ -4,11 +4,11 @@ use super::{
     CreateDomain, CreateExtension, CreateTableAs, CreateView, Definition, alter, attribute, cast, function,
     option_value, options, parameters, policy, saga, sequence_options,
 };
-use crate::catalog::OnCommit;
 use crate::parse::access::role_name;
 use crate::parse::cursor::Cursor;
 use crate::parse::place::check_tablespace;
 use crate::parse::{Body, Statement, statement};
+use crate::words::OnCommit;
 use crate::{Result, SqlError};
 use sqlparser::ast::ColumnOption;
 use sqlparser::tokenizer::{Token, TokenWithSpan};

@@ -3,8 +3,8 @@
 use super::alter::shared;
 use super::options::{RoutineOptions, conflicting};
 use super::{AlterAction, Definition, trigger};
-use crate::catalog::FunctionLanguage;
 use crate::parse::cursor::Cursor;
+use crate::words::FunctionLanguage;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;

@@ -2,9 +2,9 @@
 
 use super::{Definition, create};
 use crate::Result;
-use crate::catalog::PolicyCommand;
 use crate::parse::access::{RoleName, role_name};
 use crate::parse::cursor::Cursor;
+use crate::words::PolicyCommand;
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use sqlparser::tokenizer::Token;
 

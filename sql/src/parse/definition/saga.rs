@@ -5,7 +5,7 @@ use crate::parse::cursor::Cursor;
 use crate::parse::lexer::{end_of, offset_of};
 use crate::parse::session::isolation;
 use crate::parse::{Body, Isolation};
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;

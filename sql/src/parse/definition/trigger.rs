@@ -1,8 +1,8 @@
 //! CREATE TRIGGER.
 
 use super::{Definition, create, option_value};
-use crate::catalog::{Deferral, TriggerEvent, TriggerTiming};
 use crate::parse::cursor::Cursor;
+use crate::words::{Deferral, TriggerEvent, TriggerTiming};
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 

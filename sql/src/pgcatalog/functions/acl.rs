@@ -7,8 +7,8 @@ use crate::kernels::set::Rows;
 use crate::kernels::{CallContext, ScalarFn};
 use crate::pgcatalog::privilege::{acl, item_text, read_item};
 use crate::privilege::acl::default_list;
-use crate::privilege::{ObjectKind, Privileges};
 use crate::types::Datum;
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: &[(&str, ScalarFn)] = &[

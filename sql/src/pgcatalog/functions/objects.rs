@@ -1,17 +1,17 @@
 //! Objects by catalog and OID as messages name them, and what can be done with relations.
 
 use super::{int4, names, oid, wrong};
-use crate::Oid;
-use crate::bind;
 use crate::catalog::{Descriptor, TypeDefinition};
 use crate::kernels::ScalarFn;
+use crate::oid::derived;
 use crate::pgcatalog::comment::{PG_CONSTRAINT, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::functions::bound_view;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::relation::PG_CLASS;
-use crate::pgcatalog::{Names, Row, builtin, derived, virtual_table_by_oid};
+use crate::pgcatalog::{Names, Row, builtin, virtual_table_by_oid};
 use crate::types::{Datum, TypeLookup};
+use crate::{Oid, bind};
 
 const PG_AUTHID: Oid = Oid(1260);
 const PG_DATABASE: Oid = Oid(1262);

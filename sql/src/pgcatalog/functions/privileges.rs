@@ -8,10 +8,11 @@ use crate::kernels::{CallContext, ScalarFn};
 use crate::pgcatalog::definition::virtual_table_by_oid;
 use crate::pgcatalog::privilege::{Wanted, allowed, parse};
 use crate::pgcatalog::relation::builtin_acl;
+use crate::privilege::Object;
 use crate::privilege::member::{has_rights_of, is_admin, is_member};
-use crate::privilege::{Object, ObjectKind};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup};
+use crate::words::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: &[(&str, ScalarFn)] = &[

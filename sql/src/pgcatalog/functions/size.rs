@@ -32,7 +32,7 @@ enum Part {
 /// The engine's estimate of what a span of keys takes on disk.
 fn bytes(cx: &CallContext<'_>, span: &Span) -> Result<u64> {
     match &cx.session.node {
-        Some(node) => node.db.approx_bytes(span).map_err(crate::exec::txn_error),
+        Some(node) => node.db.approx_bytes(span).map_err(crate::txn_error),
         None => Ok(0),
     }
 }

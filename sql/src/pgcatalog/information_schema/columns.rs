@@ -7,9 +7,9 @@ use crate::pgcatalog::expression::{self, Kind, Style};
 use crate::pgcatalog::relation::is_secret;
 use crate::pgcatalog::value::{name, optional, yes};
 use crate::pgcatalog::{CatalogCx, Row, types};
-use crate::privilege::ObjectKind;
 use crate::registry::{CollationRow, Registry};
 use crate::types::{Datum, TypeLookup, TypeRef, format_type};
+use crate::words::ObjectKind;
 use crate::{Oid, Result};
 
 /// Bytes that a character may take.

@@ -1,12 +1,13 @@
 //! The views of constraints.
 
 use super::{all_tables, database, owns, sees_constraints};
-use crate::catalog::{Deferral, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
+use crate::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
 use crate::pgcatalog::deparse::{self, Constraint};
 use crate::pgcatalog::expression::{self, Kind, Style};
 use crate::pgcatalog::value::{name, optional, yes};
 use crate::pgcatalog::{CatalogCx, Row};
 use crate::types::Datum;
+use crate::words::Deferral;
 use crate::{Oid, Result};
 
 /// What PostgreSQL 15 names a NOT NULL here: it is no constraint of its own.

@@ -8,8 +8,8 @@ use crate::pgcatalog::value::{name, named, optional, yes};
 use crate::pgcatalog::{CatalogCx, Row, builtin, sequence};
 use crate::privilege::acl::default_list;
 use crate::privilege::member::{has_rights_of, is_member};
-use crate::privilege::{ObjectKind, Privileges};
 use crate::types::Datum;
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result};
 
 /// An object with its owner's and everybody else's privileges.

@@ -6,12 +6,13 @@
 
 use crate::bind::system_column_type;
 use crate::expr::{Compiled, compile};
+use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, Cte, CteBody, Expr, ExprKind, FromItem, GivenSlot, JoinKind, Modify, ModifyKind, Query,
-    ROW_KEY, RangeColumn, RangeEntry, RangeIndex, RangeKind, TABLE_OID, Target, XMAX, XMIN,
+    ROW_KEY, RangeColumn, RangeEntry, RangeIndex, RangeKind, TABLE_OID, Target, XMAX, XMIN, rewrite,
 };
+use crate::plan::RelationalPlan;
 use crate::plan::select::is_scalar;
-use crate::relational::{RelationalPlan, expand_ranges, rewrite};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 

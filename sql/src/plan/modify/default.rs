@@ -6,9 +6,9 @@ use crate::catalog::Column;
 use crate::expr::{Compiled, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::plan::{PlanContext, sequence_calls};
-use crate::privilege::Privileges;
 use crate::privilege::need::require_sequence;
 use crate::types::{Datum, TypeRef};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
 
 /// Where the value of a column comes from that no statement gives: its default, or its expression over

@@ -5,12 +5,11 @@
 use crate::bind::conjuncts_of;
 use crate::ir::{
     ColumnRef, CteBody, Distinct, Expr, ExprKind, FromItem, Modify, ModifyKind, Query, RangeIndex, RangeKind,
-    RowCompareOp, Subquery, SubqueryId, SubqueryKind, Target,
+    RowCompareOp, Subquery, SubqueryId, SubqueryKind, Target, rewrite,
 };
 use crate::plan::nested::all_of;
 use crate::plan::table_read::has_volatile;
 use crate::registry::Registry;
-use crate::relational::rewrite;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 

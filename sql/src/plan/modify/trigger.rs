@@ -2,14 +2,12 @@
 //! it is to be.
 
 use super::TriggerPlan;
-use crate::bind;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
+use crate::ir::expand::expand_ranges;
 use crate::ir::{Query, RangeIndex};
-use crate::parse;
 use crate::plan::table_read::slot_of;
-use crate::relational::expand_ranges;
-use crate::{Oid, Result, SqlError, plpgsql};
+use crate::{Oid, Result, SqlError, bind, parse, plpgsql};
 use std::sync::Arc;
 
 /// Those that run in the session, by name.

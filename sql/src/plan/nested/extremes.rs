@@ -2,19 +2,17 @@
 
 use super::has_subquery;
 use super::order::all_of;
-use crate::Oid;
-use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{
     Aggregate, CastKind, Distinct, Expr, ExprKind, FromItem, Query, RangeIndex, RangeKind, SortKey, Subquery,
-    SubqueryId, SubqueryKind, Target,
+    SubqueryId, SubqueryKind, Target, rewrite,
 };
 use crate::plan::table_read::{choose, slot_of};
 use crate::registry::Registry;
-use crate::relational::rewrite;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result};
 use std::sync::Arc;
 
 /// Puts subqueries for single rows in the places of such calls, if a query over one table calls nothing else.

@@ -2,8 +2,9 @@
 //! their answer, read before the item that asks.
 
 use crate::Result;
-use crate::ir::{ColumnRef, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, Target};
-use crate::relational::rewrite;
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, Target, rewrite,
+};
 
 /// Replaces a subquery that is an operand of its own in a condition or call; what stands deeper may not be asked at all.
 /// `asker`: the item that the condition is about. What asks about its rows stays.

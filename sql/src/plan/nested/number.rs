@@ -4,9 +4,9 @@ use super::order::parameter;
 use super::{constant, has_subquery, sort_keys};
 use crate::Result;
 use crate::expr::Compiled;
-use crate::ir::{Expr, ExprKind, Query, WindowCall};
+use crate::ir::{Expr, ExprKind, Query, WindowCall, rewrite};
 use crate::registry::Registry;
-use crate::relational::{CallOrder, rewrite};
+use crate::relational::CallOrder;
 
 /// The numbers that one call gives, behind everything else that a row has.
 #[derive(Debug)]

@@ -9,12 +9,12 @@ use super::has_subquery;
 use super::lift::lift;
 use super::source::{NestedTable, Rank, Step, own_keys, rank, waits};
 use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query, RangeEntry, RangeIndex, RangeKind, SortKey,
-    TABLE_OID, XMIN,
+    TABLE_OID, XMIN, rewrite,
 };
 use crate::plan::conjuncts_of;
-use crate::relational::{expand_ranges, rewrite};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;

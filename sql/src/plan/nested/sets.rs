@@ -2,9 +2,9 @@
 
 use crate::Result;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, TableFunction,
+    ColumnRef, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind,
+    TableFunction, rewrite,
 };
-use crate::relational::rewrite;
 
 /// Moves such calls to FROM, behind everything else. Calls inside of calls, and those above groups, stay.
 pub(super) fn move_to_from(query: &mut Query) -> Result<()> {

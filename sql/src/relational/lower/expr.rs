@@ -3,11 +3,10 @@
 
 use super::{Lowerer, Scope};
 use crate::expr::compile;
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, rewrite};
 use crate::registry::{Registry, Volatility};
 use crate::relational::column::{arrow_type, scalar};
 use crate::relational::key::{KeyClass, key_class, key_expr};
-use crate::relational::rewrite;
 use crate::relational::scalar::row_function;
 use crate::relational::vector::{self, Failure};
 use crate::types::Datum;

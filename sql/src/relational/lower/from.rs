@@ -9,12 +9,13 @@ use super::order::Sizes;
 use super::{Cte, Lowerer, Rel, Scope, reads_work_table};
 use crate::catalog::Descriptor;
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, FromItem, JoinKind, Query, ROW_KEY, RangeIndex, RangeKind, TABLE_OID};
+use crate::ir::{
+    Expr, ExprKind, FromItem, JoinKind, Query, ROW_KEY, RangeIndex, RangeKind, TABLE_OID, rewrite,
+};
 use crate::plan::{Access, Indexes, Reached, conjuncts_of, reach};
 use crate::relational::decode::system_type;
 use crate::relational::error::from_df;
 use crate::relational::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
-use crate::relational::rewrite;
 use crate::relational::set_function::table_function;
 use crate::statistics::{rows_of, rows_passing, table_size};
 use crate::table::TableCodec;

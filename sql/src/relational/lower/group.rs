@@ -3,8 +3,8 @@
 use super::grouping_sets::grouping_value;
 use super::subquery::{innermost_calls, replace_calls};
 use super::{Lowerer, Rel, Scope, column};
-use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
-use crate::kernels;
+use crate::ir::rewrite::fingerprint;
+use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query, rewrite};
 use crate::plan::conjuncts_of;
 use crate::registry::Registry;
 use crate::relational::aggregate::{
@@ -13,10 +13,9 @@ use crate::relational::aggregate::{
 use crate::relational::error::from_df;
 use crate::relational::key::{KeyClass, group_class, key_class, key_expr};
 use crate::relational::leaf::PlanColumn;
-use crate::relational::rewrite::{self, fingerprint};
 use crate::relational::vector;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, kernels};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::functions_aggregate::{
     count::count_udaf,

@@ -2,11 +2,11 @@
 //! more key and nulls for the keys that the set leaves out.
 
 use super::{Lowerer, Rel};
+use crate::ir::rewrite::fingerprint;
 use crate::ir::{Expr, ExprKind};
 use crate::registry::Registry;
 use crate::relational::error::from_df;
 use crate::relational::leaf::PlanColumn;
-use crate::relational::rewrite::fingerprint;
 use crate::relational::unary::Work;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -3,11 +3,10 @@
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel};
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query, RangeEntry, RangeIndex, RangeKind, Target,
+    ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query, RangeEntry, RangeIndex, RangeKind, Target, rewrite,
 };
 use crate::relational::error::from_df;
 use crate::relational::leaf::PlanColumn;
-use crate::relational::rewrite;
 use crate::relational::set_function::table_function;
 use crate::relational::unary::{SetCalls, Work};
 use crate::types::Datum;

@@ -4,15 +4,15 @@
 use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
 use crate::expr::compile;
+use crate::ir::rewrite::Asked;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, Query, RangeIndex, RowCompareOp, Subquery, SubqueryId, SubqueryKind,
+    ColumnRef, Expr, ExprKind, Query, RangeIndex, RowCompareOp, Subquery, SubqueryId, SubqueryKind, rewrite,
 };
 use crate::registry::Registry;
 use crate::relational::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::relational::error::from_df;
 use crate::relational::key::key_class;
 use crate::relational::leaf::PlanColumn;
-use crate::relational::rewrite::{self, Asked};
 use crate::relational::set_function::set_function;
 use crate::relational::subplan::{Kind, SubPlan};
 use crate::relational::unary::{SetCalls, Work};

@@ -9,12 +9,12 @@ use super::from::{has_subquery, take_inner_conditions};
 use super::{Lowerer, Rel, column};
 use crate::catalog::Descriptor;
 use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, FromItem, JoinKind, Query, RangeKind, Subquery, SubqueryKind, Target,
+    ColumnRef, Distinct, Expr, ExprKind, FromItem, JoinKind, Query, RangeKind, Subquery, SubqueryKind,
+    Target, rewrite,
 };
 use crate::plan::conjuncts_of;
 use crate::registry::Registry;
 use crate::relational::error::from_df;
-use crate::relational::rewrite;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};

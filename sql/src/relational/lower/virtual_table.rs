@@ -3,10 +3,9 @@
 use super::expr::{is_volatile, ranges};
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel, Scope};
-use crate::ir::{Expr, ExprKind, Query, RangeIndex};
+use crate::ir::{Expr, ExprKind, Query, RangeIndex, rewrite};
 use crate::plan::CatalogRead;
 use crate::relational::leaf::{Leaf, PlanColumn, Source};
-use crate::relational::rewrite;
 use crate::relational::virtual_table::VirtualRead;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};

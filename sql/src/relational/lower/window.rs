@@ -2,20 +2,18 @@
 
 use super::{Lowerer, Rel, column};
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, WindowSpec};
-use crate::kernels;
+use crate::ir::rewrite::fingerprint;
+use crate::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, WindowSpec, rewrite};
 use crate::registry::Registry;
-use crate::relational::aggregate::CallOrder;
-use crate::relational::aggregate::kernel_of;
+use crate::relational::aggregate::{CallOrder, kernel_of};
 use crate::relational::env::QueryEnv;
 use crate::relational::error::from_df;
 use crate::relational::key::key_expr;
 use crate::relational::leaf::PlanColumn;
-use crate::relational::rewrite::{self, fingerprint};
 use crate::relational::unary::Work;
 use crate::relational::window::{Bound, FrameSpec, RangeLimits, What, WindowFunction, WindowWork};
 use crate::types::{self, Datum, Interval, NumericSign, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, kernels};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder, SortExpr};
 

@@ -6,14 +6,13 @@
 
 use super::ScanPlan;
 use super::piece::PieceReader;
-use crate::Result;
 use crate::exec::read::{Cursor, row_span};
-use crate::exec::txn_error;
 use crate::relational::columns::Table;
 use crate::relational::decode::{RowDecoder, shows_writers};
 use crate::relational::env::QueryEnv;
 use crate::relational::leaf::BATCH_ROWS;
 use crate::relational::memory::QueryMemory;
+use crate::{Result, txn_error};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;

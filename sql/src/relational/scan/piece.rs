@@ -4,14 +4,13 @@
 //! is not kept costs no more than the batch in hand. Batches end at the same rows in each scan: after
 //! `BATCH_ROWS` of them.
 
-use crate::exec::txn_error;
 use crate::relational::columns::{NewColumn, Piece, Table};
 use crate::relational::decode::RowDecoder;
 use crate::relational::env::QueryEnv;
 use crate::relational::leaf::BATCH_ROWS;
 use crate::relational::memory::QueryMemory;
 use crate::table::TableCodec;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, txn_error};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;

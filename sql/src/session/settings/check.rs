@@ -3,7 +3,7 @@
 
 use super::definition::Definition;
 use super::value::canonical;
-use crate::session::info::OutputFormat;
+use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -2,7 +2,7 @@
 
 use super::definition::Definition;
 use crate::parse::Isolation;
-use crate::session::info::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
+use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};
 use std::time::Duration;

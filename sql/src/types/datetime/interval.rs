@@ -5,8 +5,8 @@ mod read;
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 use super::print::fraction;
 use crate::Result;
-use crate::session::info::IntervalStyle;
 use crate::types::datum::Interval;
+use crate::types::format::IntervalStyle;
 use std::io::Write;
 
 pub(crate) use read::input;

@@ -2,8 +2,8 @@
 
 use super::calendar::{self, Civil, MICROS_PER_SECOND, split_time, split_timestamp};
 use super::zone;
-use crate::session::info::{DateOrder, DateStyle, OutputFormat};
 use crate::types::datum::TimeTz;
+use crate::types::format::{DateOrder, DateStyle, OutputFormat};
 use std::io::Write;
 
 pub(crate) const MONTHS: [&str; 12] =

@@ -9,7 +9,7 @@ use super::field::{Field, split};
 use super::unit::Unit;
 use super::word::{Era, Half, Label, Moment, Word};
 use super::zone;
-use crate::session::info::DateOrder;
+use crate::types::format::DateOrder;
 use crate::types::io::Io;
 use jiff::tz::TimeZone;
 

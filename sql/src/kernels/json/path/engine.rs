@@ -341,7 +341,7 @@ impl Run<'_> {
             Expr::Exists(inner) => known(self.finds(inner, scope)),
             Expr::LikeRegex { value, pattern, flags } => {
                 self.any_pair(value, None, scope, &|value, _| match value {
-                    Json::String(text) => super::like_regex(pattern, flags, text).ok(),
+                    Json::String(text) => crate::regex::like_regex(pattern, flags, text).ok(),
                     _ => None,
                 })
             }

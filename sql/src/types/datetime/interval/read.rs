@@ -3,13 +3,13 @@
 mod iso;
 
 use super::{ALL_FIELDS, DAY, HOUR, MINUTE, MONTH, SECOND, YEAR, fields_of};
-use crate::session::info::{IntervalStyle, OutputFormat};
 use crate::types::datetime::calendar::{
     MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND,
 };
 use crate::types::datetime::field::{Field, split};
 use crate::types::datetime::unit::Unit;
 use crate::types::datum::Interval;
+use crate::types::format::{IntervalStyle, OutputFormat};
 use crate::types::io::invalid_syntax;
 use crate::{Result, SqlError, SqlState};
 

@@ -162,6 +162,23 @@ fn invalid(detail: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {detail}"))
 }
 
+/// `like_regex` with XQuery's flags: without `s` the dot stops at a newline.
+pub(crate) fn like_regex(pattern: &str, flags: &str, value: &str) -> Result<bool> {
+    let has = |flag| flags.contains(flag);
+    if has('x') && !has('q') {
+        let message = "XQuery \"x\" flag (expanded regular expressions) is not implemented";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    let flags = Flags {
+        ignore_case: has('i'),
+        dot_excludes_newline: !has('s'),
+        line_anchors: has('m'),
+        literal: has('q'),
+        ..Flags::default()
+    };
+    Regex::compile(pattern, flags)?.is_match(value)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

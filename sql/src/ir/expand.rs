@@ -7,7 +7,7 @@ use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
 
 /// Ranges from here on are columns that planning made.
-pub(super) const FIRST_MADE: u32 = 1 << 30;
+pub(crate) const FIRST_MADE: u32 = 1 << 30;
 
 /// What the ranges of one query stand for.
 struct Meanings {

@@ -1,0 +1,67 @@
+//! The settings by which values are read and printed.
+
+use super::xml::XmlOption;
+
+/// Settings that decide how values read and print.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OutputFormat {
+    pub date_style: DateStyle,
+    pub date_order: DateOrder,
+    pub interval_style: IntervalStyle,
+    pub bytea_output: ByteaOutput,
+    pub xml_option: XmlOption,
+    pub xml_binary: XmlBinary,
+    pub extra_float_digits: i32,
+    pub time_zone: jiff::tz::TimeZone,
+}
+
+impl Default for OutputFormat {
+    fn default() -> OutputFormat {
+        OutputFormat {
+            date_style: DateStyle::Iso,
+            date_order: DateOrder::Mdy,
+            interval_style: IntervalStyle::Postgres,
+            bytea_output: ByteaOutput::Hex,
+            xml_option: XmlOption::Content,
+            xml_binary: XmlBinary::Base64,
+            extra_float_digits: 1,
+            time_zone: jiff::tz::TimeZone::UTC,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DateStyle {
+    Iso,
+    Sql,
+    Postgres,
+    German,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DateOrder {
+    Mdy,
+    Dmy,
+    Ymd,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IntervalStyle {
+    Postgres,
+    PostgresVerbose,
+    SqlStandard,
+    Iso8601,
+}
+
+/// How bytes stand in XML: `xmlbinary`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum XmlBinary {
+    Base64,
+    Hex,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ByteaOutput {
+    Hex,
+    Escape,
+}
