@@ -126,14 +126,17 @@ async fn a_password_is_made_when_the_first_one_is_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_is_bound_to_certificates_of_any_hash() {
+async fn a_login_is_bound_to_certificates_of_any_hash_and_to_renewed_ones() {
     let dir = tempfile::tempdir().unwrap();
     let (certificate, key) = (dir.path().join("tls.crt"), dir.path().join("tls.key"));
-    let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
-    let made =
-        rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap().self_signed(&pair).unwrap();
-    fs::write(&certificate, made.pem()).unwrap();
-    fs::write(&key, pair.serialize_pem()).unwrap();
+    let issue = || {
+        let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+        let made =
+            rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap().self_signed(&pair).unwrap();
+        fs::write(&certificate, made.pem()).unwrap();
+        fs::write(&key, pair.serialize_pem()).unwrap();
+    };
+    issue();
     let data = dir.path().join("data");
     let options =
         ["--tls-cert", certificate.to_str().unwrap(), "--tls-key", key.to_str().unwrap()].map(str::to_owned);
@@ -142,6 +145,12 @@ async fn a_login_is_bound_to_certificates_of_any_hash() {
     let login = async |hash| log_in(&server, password.trim(), &certificate, hash).await;
     login(&ring::digest::SHA384).await.expect("as RFC 5929 has it");
     assert_ne!(code(&login(&ring::digest::SHA256).await.unwrap_err()), "");
+
+    issue();
+    assert!(login(&ring::digest::SHA384).await.is_err(), "the server still shows the first certificate");
+    server.signal(libc::SIGHUP);
+    let renewed = async { while login(&ring::digest::SHA384).await.is_err() {} };
+    tokio::time::timeout(super::harness::PATIENCE, renewed).await.expect("the new certificate is in use");
     server.stop();
 }
 
