@@ -341,7 +341,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
             Descriptor::Collation(c) => {
-                drop(Arc::make_mut(&mut self.collations).insert((c.schema, name), oid))
+                Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
             }
             Descriptor::Function(f) => {
                 Arc::make_mut(&mut self.functions).entry((f.schema, name)).or_default().push(oid);

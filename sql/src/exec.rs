@@ -66,9 +66,8 @@ pub(crate) use search::AscendingSearch;
 use crate::explain::{self, ExplainState};
 use crate::plan::{Plan, PlanKind};
 use crate::relational::{self, RelationalState};
-use crate::txn_error;
 use crate::types::Datum;
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError};
 use std::sync::Arc;
 
 /// Takes the rows of a result: the wire's encoder, COPY's, a cursor's store.

@@ -2,7 +2,6 @@
 
 pub mod derived;
 
-use crate::large_object;
 use serde::{Deserialize, Serialize};
 
 /// An object identifier: a type, function, relation, … as in PostgreSQL's catalogs.

@@ -63,5 +63,3 @@ pub(crate) use key::{is_sortable, row_key};
 pub(crate) use lower::row_comparison;
 pub(crate) use run::{RelationalState, run};
 pub(crate) use set_function::{SetFunction, side_by_side, table_function};
-
-use crate::ir::Query;

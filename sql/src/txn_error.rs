@@ -1,7 +1,7 @@
 //! What the `txn` crate says, in PostgreSQL's words.
 
 use crate::{SqlError, SqlState};
-use txn::{DeadlockEdge, LockObject, LockedThing, TableMode};
+use txn::{DeadlockEdge, LockObject, TableMode};
 
 /// A transaction's error as the client sees it.
 pub fn txn_error(error: txn::Error) -> SqlError {
@@ -61,7 +61,7 @@ fn waits_for(edge: &DeadlockEdge) -> String {
 }
 
 /// A mode as `pg_locks` and messages write it.
-pub fn mode_name(mode: TableMode) -> &'static str {
+pub(crate) fn mode_name(mode: TableMode) -> &'static str {
     match mode {
         TableMode::AccessShare => "AccessShareLock",
         TableMode::RowShare => "RowShareLock",

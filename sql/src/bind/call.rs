@@ -12,7 +12,7 @@ use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::mark_of;
 use crate::registry::{CastContext, ProcKind, ProcRow, Registry};
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, large_object};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, DuplicateTreatment, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArguments,

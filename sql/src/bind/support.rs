@@ -112,7 +112,7 @@ impl<'a> Binder<'a> {
     fn step(&mut self, function: Oid, args: Vec<Expr>) -> Result<(Expr, bool)> {
         let call = |function, args, ty| Expr::new(ExprKind::Call { function, operator: Oid::NONE, args }, ty);
         if let Some(row) = Registry::get().proc(function) {
-            let (mut args, returns) = self.coerce_args(args, row.args, row.ret, None)?;
+            let (mut args, returns) = self.coerce_args(args, &row.args, row.ret, None)?;
             return Ok((call(self.cased(row, &mut args)?, args, self.ty(returns)), row.strict));
         }
         let own = self

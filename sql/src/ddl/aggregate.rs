@@ -110,7 +110,7 @@ impl Reader<'_, '_> {
             ));
         }
         let finish_extra = given.flag(&extra)?.unwrap_or(false);
-        let finish_args = [&[state], if finish_extra { self.args } else { &[] }].concat();
+        let finish_args = [&[state][..], if finish_extra { self.args } else { &[] }].concat();
         let finish = given
             .object(&finalfunc)
             .map(|name| function::support(name, &finish_args, self.cx))

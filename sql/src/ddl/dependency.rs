@@ -6,7 +6,7 @@
 
 mod message;
 
-pub(super) use message::{confirm, describe, kind_word, required_by};
+pub(super) use message::{confirm, kind_word, required_by};
 
 use super::stored::StoredText;
 use crate::Oid;

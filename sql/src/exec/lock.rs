@@ -10,13 +10,12 @@ use crate::expr::EvalContext;
 use crate::ir::{LockWait, RowLock};
 use crate::plan::{Plan, TableRead};
 use crate::session::SessionInfo;
-use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use storage::Ts;
-use txn::{DeadlockEdge, Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};
+use txn::{Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};
 
 /// What a locked row is now.
 #[derive(Debug)]

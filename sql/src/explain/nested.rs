@@ -4,10 +4,9 @@ use super::point::{limited, table};
 use super::{Detail, Estimate, ExplainPlan, Node, OPERATOR_COST, ROW_COST, Relation};
 use crate::exec::ExecContext;
 use crate::ir::{Expr, ExprKind, Query, SortKey};
+use crate::pgcatalog::Names;
 use crate::pgcatalog::{query_expression, virtual_table_by_oid};
 use crate::plan::{CatalogRead, NestedPlan, NestedQuery, NestedSource, NestedTable};
-use crate::quote::quote_identifier;
-use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 

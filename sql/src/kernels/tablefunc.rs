@@ -17,7 +17,7 @@ fn query(cx: &CallContext<'_>, text: &str) -> Result<Vec<Arc<Record>>> {
         Datum::Record(row) => Ok(row),
         _ => Err(SqlError::internal("a query's row is no record")),
     };
-    users.call(Oid::RUN_QUERY, &[Datum::text(text)])?.into_iter().map(row).collect()
+    users.call(Oid::RUN_QUERY, &[Oid::TEXT], &[Datum::text(text)])?.into_iter().map(row).collect()
 }
 
 fn shown(cx: &CallContext<'_>, (ty, value): &(Oid, Datum)) -> Option<String> {

@@ -1,7 +1,6 @@
 //! Rows of the store to columns, a column at a time over a block of rows.
 
 use super::column::ColumnBuilder;
-use super::decimal;
 use super::leaf::ROW_KEY_SLOT;
 use crate::bind::system_column_type;
 use crate::ir::XMIN;
@@ -170,7 +169,7 @@ fn push_slot(
             for r in rows {
                 match Units::of_binary(r.bytes(slot)) {
                     _ if r.is_null(slot) => b.append_null(),
-                    Some(units) => b.append_value(decimal::short(units)),
+                    Some(units) => b.append_value(opaque::short_numeric(units)),
                     None => {
                         long.clear();
                         opaque::encode(&from.codec.value(r, slot, from.column)?, long);

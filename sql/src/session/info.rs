@@ -12,7 +12,6 @@ use crate::session::locks::SessionLocks;
 use crate::session::random::Random;
 use crate::session::settings::split_identifiers;
 use crate::types::format::OutputFormat;
-use crate::types::xml::XmlOption;
 use crate::words::Privileges;
 use std::sync::Arc;
 

@@ -5,7 +5,6 @@
 
 use super::identity::TxnIdentity;
 use crate::node::{PreparedTransactions, SqlNode};
-use crate::txn_error::mode_name;
 use crate::{Result, SqlError, txn_error};
 use parking_lot::Mutex;
 use std::collections::VecDeque;

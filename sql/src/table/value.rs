@@ -26,7 +26,6 @@ use crate::catalog::CatalogSnapshot;
 use crate::registry::Registry;
 use crate::types::family::{is_binary, is_shape, is_textual};
 use crate::types::scalar::is_oid_like;
-use crate::types::scalar::is_reg;
 use crate::types::textsearch::Vector;
 use crate::types::{self, Datum, Interval, Numeric, NumericSign, TypeRef};
 use crate::{Oid, Result, SqlError};

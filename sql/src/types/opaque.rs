@@ -23,6 +23,7 @@
 //! | 21 | numeric that has `Units` | scale u8, 0, 0, count i64: 12 bytes, a view without a buffer (`decimal`) |
 //! | 22 | enum | label's OID u32, its order f32 bits, length u32, text |
 
+use super::numeric::units::Units;
 use super::record::FieldNames;
 use super::{
     ArrayDim, ArrayValue, Bound, Datum, EnumLabel, Interval, Numeric, NumericSign, RangeValue, Record, TimeTz,
@@ -258,7 +259,7 @@ fn broken() -> SqlError {
 pub(crate) const SHORT_NUMERIC: u8 = 21;
 
 /// The twelve bytes of a short value.
-fn short_numeric(units: Units) -> [u8; 12] {
+pub(crate) fn short_numeric(units: Units) -> [u8; 12] {
     let mut bytes = [0; 12];
     bytes[..2].copy_from_slice(&[SHORT_NUMERIC, units.scale]);
     bytes[4..].copy_from_slice(&units.count.to_le_bytes());

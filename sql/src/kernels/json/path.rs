@@ -6,7 +6,6 @@ mod place;
 use super::{stored, tree};
 use crate::kernels::Table;
 use crate::kernels::args::{boolean, text};
-use crate::regex::{Flags, Regex};
 use crate::types::Datum;
 use crate::types::json::Json;
 use crate::types::jsonpath::Path;

@@ -297,7 +297,7 @@ pub(super) fn block(c: &mut Cursor<'_>) -> Result<Definition> {
     }
     match named.as_deref().map(language).transpose()? {
         None | Some(FunctionLanguage::PlPgSql) => Ok(Definition::Do(body)),
-        Some(FunctionLanguage::Sql) => Err(SqlError::new(
+        Some(_) => Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             "language \"sql\" does not support inline code execution",
         )),

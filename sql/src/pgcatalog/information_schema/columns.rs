@@ -7,7 +7,7 @@ use crate::pgcatalog::expression::{self, Kind, Style};
 use crate::pgcatalog::relation::is_secret;
 use crate::pgcatalog::value::{name, optional, yes};
 use crate::pgcatalog::{CatalogCx, Row, types};
-use crate::registry::{CollationRow, Registry};
+use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup, TypeRef, format_type};
 use crate::words::ObjectKind;
 use crate::{Oid, Result};

@@ -13,7 +13,7 @@ use crate::relational::leaf::PlanColumn;
 use crate::relational::unary::Work;
 use crate::relational::window::{Bound, FrameSpec, RangeLimits, What, WindowFunction, WindowWork};
 use crate::types::{self, Datum, Interval, NumericSign, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, kernels};
+use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder, SortExpr};
 

@@ -104,7 +104,7 @@ impl Vector {
     }
 
     /// Reads `word:1A,2 'other word'`.
-    pub(super) fn parse(text: &str) -> Result<Vector> {
+    pub fn parse(text: &str) -> Result<Vector> {
         let mut words = Words { whole: text, rest: text, what: "tsvector", query: false };
         let mut lexemes = Vec::new();
         while let Some(word) = words.next()? {
