@@ -52,7 +52,7 @@ struct Work {
     steps: u64,
 }
 
-const WORKS: [Work; 7] = [
+const WORKS: [Work; 8] = [
     Work {
         name: "insert into a temporary table",
         before: "CREATE TEMP TABLE scratch (id int PRIMARY KEY, note text)",
@@ -97,6 +97,13 @@ const WORKS: [Work; 7] = [
         step: "CREATE TABLE made (id int PRIMARY KEY); DROP TABLE made",
         steps: 50,
     },
+    Work {
+        name: "sum of floats by group, 3 million rows",
+        before: "CREATE TABLE reading (id int PRIMARY KEY, sensor int, value double precision); \
+                 INSERT INTO reading SELECT i, i % 100, i / 7.0 FROM generate_series(1, 3000000) i; ANALYZE reading",
+        step: "SELECT sensor, sum(value) FROM reading GROUP BY sensor",
+        steps: 3,
+    },
 ];
 
 fn main() -> ExitCode {
@@ -125,6 +132,10 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     for work in WORKS.iter().filter(|work| work.name.contains(&options.only)) {
         let mut clients = [begin(work, sides[0])?, begin(work, sides[1])?];
         report(work.name, options.turns, |turn, side| repeat(work, &mut clients[side], turn))?;
+    }
+    let neighbours = "MB written for 20 small neighbours";
+    if neighbours.contains(&options.only) {
+        println!("{neighbours:<40} {:>20.1}", written_for_neighbours(&ours)? as f64 / 1e6);
     }
     let queue = "take jobs from a queue";
     if queue.contains(&options.only) {
@@ -191,6 +202,40 @@ fn repeat(work: &Work, client: &mut Wire, turn: usize) -> Result<f64, WireError>
         run_each(client, &work.step.replace("{n}", &n.to_string()))?;
     }
     Ok(work.steps as f64 / began.elapsed().as_secs_f64())
+}
+
+/// Bytes that a server's process writes for small tables that come and go beside one of 4 million rows.
+fn written_for_neighbours(server: &bench::launch::Server) -> Result<u64, Box<dyn std::error::Error>> {
+    let mut client = Wire::connect(&server.target, PATIENCE)?;
+    run_each(
+        &mut client,
+        "CREATE TABLE large (id int PRIMARY KEY, note text); \
+         INSERT INTO large SELECT i, md5(i::text) FROM generate_series(1, 4000000) i",
+    )?;
+    let before = written_at_rest(server.pid())?;
+    for kind in ["", "TEMP"].repeat(10) {
+        let life =
+            format!("CREATE {kind} TABLE small (id int); INSERT INTO small VALUES (1); DROP TABLE small");
+        run_each(&mut client, &life)?;
+    }
+    Ok(written_at_rest(server.pid())? - before)
+}
+
+/// What a process has written to disks, once it has added less than a megabyte in two turns of its collector.
+fn written_at_rest(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
+    let (began, mut last) = (Instant::now(), None);
+    loop {
+        let counts = std::fs::read_to_string(format!("/proc/{pid}/io"))?;
+        let now: u64 = counts
+            .lines()
+            .find_map(|line| line.strip_prefix("write_bytes: "))
+            .ok_or("no write_bytes")?
+            .parse()?;
+        if last.replace(now).is_some_and(|last| now - last < 1_000_000) || began.elapsed() > PATIENCE {
+            return Ok(now);
+        }
+        std::thread::sleep(Duration::from_secs(21));
+    }
 }
 
 /// Jobs a second that several workers take while a producer keeps the queue filled.
