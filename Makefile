@@ -40,7 +40,7 @@ INPUTS     ?= 1000
 SAGAS      ?= 10000
 
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
-        env quick t sql test-unit test-sql test-smoke crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
+        env quick t sql test-unit test-sql test-smoke test-clients crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
@@ -114,11 +114,13 @@ test: ## everything CI runs
 	@echo "  12 min  unit, property, golden and model tests of every crate"
 	@echo "   2 min  SQL suites on the built binary, on both executors"
 	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers"
+	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory build
 	@$(MAKE) --no-print-directory test-unit
 	@$(MAKE) --no-print-directory test-sql
 	@$(MAKE) --no-print-directory test-smoke
+	@$(MAKE) --no-print-directory test-clients
 	@echo "make test: passed"
 
 test-unit:
@@ -137,6 +139,9 @@ test-smoke:
 	$(REL)/histories --binary $(PHANTOMDB) --kills 1
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
+
+test-clients:
+	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
 
 bench: bench-pgbench bench-tpch
 

@@ -5,27 +5,29 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}
 mkdir -p "$cache"
-all="psql psycopg psycopg2 asyncpg node-postgres pgx tokio-postgres pgjdbc django sqlalchemy sequelize gorm hibernate"
+all="psql psycopg psycopg2 asyncpg node-postgres pgx tokio-postgres pgjdbc"
+all="$all django sqlalchemy sequelize gorm hibernate diesel prisma tools"
 [ $# -gt 0 ] && all="$*"
-log=$cache/setup.log
+export PYTHONDONTWRITEBYTECODE=1
 
 python_ready() {
-    [ -x "$cache/venv/bin/python" ] || python3 -m venv "$cache/venv" || return 1
-    "$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/python/requirements.txt" >"$log" 2>&1
+    "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv" || return 1
+    "$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/python/requirements.txt"
 }
+# Copies the folder $1 and installs its packages there. No scripts: Prisma's would fetch engines that are not used.
 node_ready() {
-    mkdir -p "$cache/node" && cp "$here/node/package.json" "$here"/node/*.mjs "$cache/node/" &&
-        (cd "$cache/node" && npm install --silent --no-audit --no-fund >"$log" 2>&1)
+    cp -R "$here/$1" "$cache/" &&
+        (cd "$cache/$1" && npm install --loglevel=error --include=dev --ignore-scripts --no-audit --no-fund)
 }
 java_ready() {
     [ -f "$cache/pgjdbc.jar" ] && return 0
-    mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory="$cache/java" >"$log" 2>&1 &&
+    mvn -q -B dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory="$cache/java" &&
         cp "$cache"/java/postgresql-*.jar "$cache/pgjdbc.jar"
 }
 
 hibernate_ready() {
     [ -d "$cache/hibernate" ] || mvn -q -B -f "$here/java/hibernate.pom.xml" dependency:copy-dependencies \
-        -DoutputDirectory="$cache/hibernate" >"$log" 2>&1 || return 1
+        -DoutputDirectory="$cache/hibernate" || return 1
     javac -cp "$cache/hibernate/*" -d "$cache/hibernate/classes" "$here/java/Hibernate.java"
 }
 # Runs an application in a database of its own: it looks whether its migrations leave anything behind.
@@ -34,19 +36,28 @@ apart() {
         -c "CREATE DATABASE application" &&
         env PGDATABASE=application "$@"
 }
+lint() {
+    cd "$here" && "$cache/venv/bin/ruff" check -q --no-cache . &&
+        "$cache/node/node_modules/.bin/eslint" --config "$cache/node/eslint.config.mjs" . &&
+        rustfmt --check ./*/src/main.rs && echo "ruff, eslint, rustfmt"
+}
 
 one() {
     case "$1" in
         psql) sh "$here/psql/run.sh" ;;
         psycopg|psycopg2|asyncpg) python_ready && "$cache/venv/bin/python" "$here/python/$1_client.py" ;;
         django|sqlalchemy) python_ready && apart "$cache/venv/bin/python" "$here/python/$1_client.py" ;;
-        node-postgres) node_ready && node "$cache/node/main.mjs" ;;
-        sequelize) node_ready && apart node "$cache/node/sequelize.mjs" ;;
+        node-postgres) node_ready node && node "$cache/node/main.mjs" ;;
+        sequelize) node_ready node && apart node "$cache/node/sequelize.mjs" ;;
         pgx) (cd "$here/go" && GOFLAGS=-mod=mod go run .) ;;
         gorm) (cd "$here/go" && export GOFLAGS=-mod=mod && apart go run ./gorm) ;;
         tokio-postgres) CARGO_TARGET_DIR="$cache/tokio-postgres" cargo run -q --manifest-path "$here/tokio-postgres/Cargo.toml" ;;
         pgjdbc) java_ready && java -cp "$cache/pgjdbc.jar" "$here/java/Main.java" ;;
         hibernate) hibernate_ready && apart java -cp "$cache/hibernate/*:$cache/hibernate/classes" Hibernate ;;
+        diesel) apart CARGO_TARGET_DIR="$cache/diesel" cargo run -q --manifest-path "$here/diesel/Cargo.toml" ;;
+        prisma) node_ready prisma && (cd "$cache/prisma" && apart node main.mjs) ;;
+        tools) python3 "$here/psql/tools.py" ;;
+        lint) python_ready && node_ready node && (lint) ;;
         *) echo "unknown driver $1"; return 1 ;;
     esac
 }
@@ -57,7 +68,7 @@ for driver in $all; do
         printf 'ok    %-15s %s\n' "$driver" "$(printf '%s' "$output" | tail -n 1)"
     else
         failed=$((failed + 1))
-        printf 'FAIL  %s\n%s\n' "$driver" "$output" | tail -n 25
+        printf 'FAIL  %s\n%s\n' "$driver" "$(printf '%s' "$output" | tail -n 25)"
     fi
 done
 [ "$failed" -eq 0 ] || { echo "$failed drivers failed"; exit 1; }

@@ -16,7 +16,8 @@ import screens
 PG_DUMP = "/usr/lib/postgresql/15/bin/pg_dump"
 COPY = "psql_dump_copy"
 ROWS = """
-INSERT INTO maker (name, founded) VALUES ('Ames', '1901-02-03'), ('Bo "the" Co', NULL), (E'tab\\tline\\nback\\\\slash', '2020-02-29');
+INSERT INTO maker (name, founded) VALUES
+    ('Ames', '1901-02-03'), ('Bo "the" Co', NULL), (E'tab\\tline\\nback\\\\slash', '2020-02-29');
 INSERT INTO stock.part (maker_id, code, price, weight, tags, notes, made_at) VALUES
     (1, 'A1', 12.50, 0.1, '{a,"b c",NULL}', '{"k": [1, null]}', '2024-01-01 00:00:00.123456+00'),
     (2, 'B2', 0, 'Infinity', '{}', 'null', '2024-01-01 00:00:00+00');

@@ -113,7 +113,8 @@ def main():
             known += 1
             continue
         wrong += 1
-        lines = difflib.unified_diff(wanted.splitlines(), found.get(command, "").splitlines(), "PostgreSQL 15", "ours", lineterm="", n=0)
+        ours = found.get(command, "").splitlines()
+        lines = difflib.unified_diff(wanted.splitlines(), ours, "PostgreSQL 15", "ours", lineterm="", n=0)
         lines = list(lines)[2:]
         print(f"{command}: {len(lines)} lines differ")
         for line in lines if "-v" in sys.argv else lines[:6]:

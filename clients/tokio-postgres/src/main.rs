@@ -20,7 +20,9 @@ fn tls() -> Result<MakeRustlsConnect, Failure> {
     for certificate in CertificateDer::pem_file_iter(env("PGSSLROOTCERT"))? {
         roots.add(certificate?)?;
     }
-    Ok(MakeRustlsConnect::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth()))
+    Ok(MakeRustlsConnect::new(
+        rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth(),
+    ))
 }
 
 async fn connect(password: &str) -> Result<Client, Failure> {
@@ -62,7 +64,9 @@ async fn main() -> Result<(), Failure> {
     value(&client, "text", None::<String>).await?;
     value(&client, "uuid", uuid::Uuid::from_u128(7)).await?;
     value(&client, "jsonb", serde_json::json!({"a": [1, null]})).await?;
-    client.batch_execute("drop table if exists drv_tokio; create table drv_tokio (a int primary key, b text)").await?;
+    client
+        .batch_execute("drop table if exists drv_tokio; create table drv_tokio (a int primary key, b text)")
+        .await?;
     let mut transaction = client.transaction().await?;
     transaction.execute("insert into drv_tokio values ($1, $2)", &[&1i32, &"x"]).await?;
     let nested = transaction.savepoint("s").await?;

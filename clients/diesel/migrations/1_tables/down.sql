@@ -1,0 +1,2 @@
+DROP TABLE orders, customers;
+DROP TYPE order_status;
