@@ -3,8 +3,8 @@
 //! The value of a version: `kind u8 · transaction tag u64 (little-endian) · row bytes`; kind 1 is a
 //! put, kind 2 a delete marker (no row bytes). The tag lets a re-sent commit recognise itself.
 //!
-//! Kinds 3 (delete marker) and 4 (put) tell that the row before went to another key: behind the tag comes its `length
-//! u32 (little-endian) · bytes`. No bytes: that row is gone, the one that is put is another.
+//! Kinds 3 (delete marker) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length
+//! u32 (little-endian) · bytes`, a list that `txn/src/departures.rs` defines.
 
 use crate::{Error, Result, Ts};
 
@@ -51,11 +51,11 @@ pub fn push_version(out: &mut Vec<u8>, version: Version<'_>) {
 }
 
 /// As `push_version`, when the row before went to another key; an empty one: nowhere.
-pub fn push_moved(out: &mut Vec<u8>, version: Version<'_>, moved_to: &[u8]) {
+pub fn push_moved(out: &mut Vec<u8>, version: Version<'_>, departures: &[u8]) {
     out.push(if version.row.is_some() { MOVED_PUT } else { MOVED_DELETE });
     out.extend_from_slice(&version.tag.0.to_le_bytes());
-    out.extend_from_slice(&(moved_to.len() as u32).to_le_bytes());
-    out.extend_from_slice(moved_to);
+    out.extend_from_slice(&(departures.len() as u32).to_le_bytes());
+    out.extend_from_slice(departures);
     out.extend_from_slice(version.row.unwrap_or_default());
 }
 
@@ -65,7 +65,7 @@ pub fn continues(value: &[u8]) -> bool {
 }
 
 /// Where the row before a version went, if it says so.
-pub fn moved_to(value: &[u8]) -> Result<Option<&[u8]>> {
+pub fn departures(value: &[u8]) -> Result<Option<&[u8]>> {
     match value.first() {
         Some(&(MOVED_DELETE | MOVED_PUT)) => Ok(Some(split_moved(value)?.0)),
         _ => Ok(None),
@@ -128,7 +128,7 @@ mod tests {
         {
             let (mut out, version) = (vec![], Version { tag: TxnTag(9), row });
             push_moved(&mut out, version, to);
-            assert_eq!((read_version(&out).unwrap(), moved_to(&out).unwrap()), (version, Some(to)));
+            assert_eq!((read_version(&out).unwrap(), departures(&out).unwrap()), (version, Some(to)));
             assert!(!continues(&out) && read_version(&out[..HEADER + 3]).is_err());
         }
     }

@@ -7,7 +7,7 @@
 //! view of writes that were rolled back sees nothing of what came later.
 //!
 //! A write replaces the key's last one in place if no view or savepoint lies between the two; otherwise
-//! both stay.
+//! both stay. So do a delete and a row next to it: `departures` is made from them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use storage::engine::{Direction, Span};
 use storage::mvcc::{self, TxnTag, Version};
 
-use crate::Key;
+use crate::{Key, departures};
 
 /// Bytes that a write costs beside its key and row: its place in the map, and two allocations.
 const WRITE_OVERHEAD: usize = 200;
@@ -33,20 +33,20 @@ pub(crate) struct Write {
     /// `None` deletes.
     pub(crate) row: Option<Bytes>,
     pub(crate) expect: Expect,
-    /// Where the row went that the transaction has found under the key; an empty key: it is deleted, and `row` is another.
-    pub(crate) moved_to: Option<Box<Key>>,
+    /// A list of `departures`: in the buffer that of this write, at commit that of all writes of the key.
+    pub(crate) departures: Option<Box<Key>>,
 }
 
 impl Write {
     /// Inserted and deleted by the same transaction: there is nothing to mark as deleted.
     pub(crate) fn is_nothing(&self) -> bool {
-        self.row.is_none() && self.moved_to.is_none() && matches!(self.expect, Expect::Absent { .. })
+        self.row.is_none() && self.departures.is_none() && matches!(self.expect, Expect::Absent { .. })
     }
 
     /// Appends the write as the value of a version.
     pub(crate) fn push_version(&self, out: &mut Vec<u8>, tag: TxnTag) {
         let version = Version { tag, row: self.row.as_deref() };
-        match &self.moved_to {
+        match &self.departures {
             None => mvcc::push_version(out, version),
             Some(to) => mvcc::push_moved(out, version, to),
         }
@@ -102,7 +102,9 @@ impl Buffer {
     /// The row under a key that the transaction has deleted just now went to another key.
     pub(crate) fn moved(&mut self, key: Key, to: Key) {
         let Some(Write { row, expect, .. }) = self.newest(&key).cloned() else { return };
-        self.write(key, row, expect, Some(Box::new(to)));
+        let mut list = vec![];
+        departures::push(&mut list, self.position(), &to);
+        self.write(key, row, expect, Some(Box::new(list.into())));
     }
 
     /// Deletes a key that nobody else writes.
@@ -114,12 +116,12 @@ impl Buffer {
     /// Puts a row whose key must be new. Over an own delete it is an ordinary put: the delete has
     /// brought its own expectation.
     pub(crate) fn insert(&mut self, key: Key, row: Bytes, constraint: u32) {
-        let (expect, replaces) = match self.newest(&key) {
-            None => (Expect::Absent { constraint }, false),
-            Some(Write { row: None, expect, .. }) => (*expect, *expect == Expect::Any),
-            Some(Write { row: Some(_), .. }) => (Expect::Never { constraint }, false),
+        let expect = match self.newest(&key) {
+            None => Expect::Absent { constraint },
+            Some(Write { row: None, expect, .. }) => *expect,
+            Some(Write { row: Some(_), .. }) => Expect::Never { constraint },
         };
-        self.write(key, Some(row), expect, replaces.then(Box::default));
+        self.write(key, Some(row), expect, None);
     }
 
     /// A write with the expectation that it had before.
@@ -128,9 +130,9 @@ impl Buffer {
         key: Key,
         row: Option<Bytes>,
         expect: Expect,
-        moved_to: Option<Box<Key>>,
+        departures: Option<Box<Key>>,
     ) {
-        self.write(key, row, expect, moved_to);
+        self.write(key, row, expect, departures);
     }
 
     /// The limit of a view that sees everything written so far.
@@ -270,19 +272,19 @@ impl Buffer {
         self.newest(key).map_or(Expect::Any, |write| write.expect)
     }
 
-    fn write(&mut self, key: Key, row: Option<Bytes>, expect: Expect, moved_to: Option<Box<Key>>) {
-        let mut write = Write { at: Position(self.next), row, expect, moved_to };
+    fn write(&mut self, key: Key, row: Option<Bytes>, expect: Expect, departures: Option<Box<Key>>) {
+        let write = Write { at: Position(self.next), row, expect, departures };
         self.next += 1;
         if !self.savepoints.is_empty() {
             self.log.push((write.at, key.clone()));
         }
         self.bytes += cost(&key, &write);
         let writes = self.keys.entry(key.clone()).or_default();
-        // What was there first went away first.
-        if let Some(Write { moved_to: Some(to), .. }) = writes.last() {
-            write.moved_to = Some(to.clone());
-        }
-        if writes.last().is_some_and(|last| last.at >= self.frozen) {
+        let is_departure = |last: &Write| {
+            last.departures.is_some()
+                || last.row.is_some() != write.row.is_some() && last.expect != Expect::Own
+        };
+        if writes.last().is_some_and(|last| last.at >= self.frozen && !is_departure(last)) {
             let last = writes.pop().expect("just seen");
             self.bytes -= cost(&key, &last);
         }

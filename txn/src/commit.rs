@@ -36,7 +36,7 @@ use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
 use crate::planted::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, key, unlogged};
+use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, departures, key, unlogged};
 
 /// Bytes of a write buffer that commits in one proposal: half of what a raft entry may have.
 const MAX_ONE_ROUND: usize = cluster::limits::MAX_BATCH_BYTES / 2;
@@ -144,7 +144,9 @@ impl Work {
         };
         for (key, mut versions) in writes {
             work.keys.push(key);
-            work.writes.push(versions.pop().expect("a key in the buffer has a write"));
+            let departures = departures::of(versions.iter());
+            work.writes
+                .push(Write { departures, ..versions.pop().expect("a key in the buffer has a write") });
         }
         for (key, require) in txn.take_required() {
             match work.keys.binary_search(&key) {

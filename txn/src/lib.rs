@@ -32,6 +32,7 @@ mod bulk;
 mod commit;
 mod cursor;
 mod db;
+mod departures;
 mod detach;
 mod error;
 mod gc;

@@ -1,7 +1,7 @@
 //! Where a row is now that a snapshot has seen under some key.
 //!
 //! Rows whose key changes, and those that make place for another one, leave word in the version that ends them
-//! (`storage::mvcc`). So a statement that has waited for a row finds it under its new key, and does not take another
+//! (`departures`). So a statement that has waited for a row finds it under its new key, and does not take another
 //! row for it. It asks only if the row has changed since its snapshot, and something of the kind has happened in the
 //! index (`Participant::breaks`).
 
@@ -17,12 +17,12 @@ use crate::large::Large;
 use crate::large::area::AreaCursor;
 use crate::large::commit::net_write;
 use crate::participant::RANGE;
-use crate::{Direction, Key, Result, Transaction, TxnDb};
+use crate::{Direction, Key, Result, Transaction, TxnDb, departures};
 
 /// What a version says of the row before it, and whether it has one itself.
 struct Step {
     ts: Ts,
-    moved_to: Option<Key>,
+    departures: Option<Key>,
     has_row: bool,
 }
 
@@ -49,25 +49,23 @@ fn follow(db: &TxnDb, mut key: Key, mut since: Ts) -> Result<Option<Key>> {
             return Ok(Some(key));
         };
         since = next.ts;
-        let Some(mut to) = next.moved_to else {
-            if next.has_row {
-                continue;
-            }
-            return Ok(None);
-        };
-        // One transaction may move a row several times: on its way it has left nothing but word.
+        // The row that was there leaves first; one that has arrived is the next to leave after that.
+        let (mut step, mut arrived) = (next, None);
         loop {
+            let list = step.departures.take().unwrap_or_default();
+            let Some((at, to)) = departures::read(&list).find(|(at, _)| Some(*at) > arrived) else { break };
             if to.is_empty() {
                 return Ok(None);
             }
-            let arrived = steps(&to, since.prev())?.into_iter().find(|step| step.ts == since);
-            match arrived {
-                Some(Step { has_row: true, .. }) => break,
-                Some(Step { moved_to: Some(further), .. }) => to = further,
-                _ => return Ok(None),
-            }
+            (key, arrived) = (Key::copy_from_slice(to), Some(at));
+            let Some(there) = steps(&key, since.prev())?.into_iter().find(|step| step.ts == since) else {
+                return Ok(None);
+            };
+            step = there;
         }
-        key = to;
+        if !step.has_row {
+            return Ok(None);
+        }
     }
 }
 
@@ -81,8 +79,8 @@ fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, sin
     let mut valid = iter.seek_ge(&lo)?;
     while valid {
         let ((_, ts), value) = (mvcc::split(iter.key())?, iter.value());
-        let moved_to = mvcc::moved_to(value)?.map(Key::copy_from_slice);
-        steps.push(Step { ts, moved_to, has_row: mvcc::read_version(value)?.row.is_some() });
+        let departures = mvcc::departures(value)?.map(Key::copy_from_slice);
+        steps.push(Step { ts, departures, has_row: mvcc::read_version(value)?.row.is_some() });
         valid = iter.next()?;
     }
     let only = Span { lo: key.to_vec(), hi: [&key[..], &[0]].concat() };
@@ -93,8 +91,8 @@ fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, sin
         }
         let area = AreaCursor::open(snapshot, RANGE, large.id, &only, Direction::Forward, None)?;
         if let Some((write, _)) = area.current().and_then(|(_, writes)| net_write(large, writes)) {
-            let moved_to = write.moved_to.as_deref().cloned();
-            steps.push(Step { ts, moved_to, has_row: write.row.is_some() });
+            let departures = write.departures.as_deref().cloned();
+            steps.push(Step { ts, departures, has_row: write.row.is_some() });
         }
     }
     Ok(steps)

@@ -12,7 +12,7 @@
 //! | version | u8: 1, or 2 with reserved reads |
 //! | writes | count u32, each: key bytes, expectation, row |
 //! | expectation | 0: any; 1 · constraint u32: absent; 2 · constraint u32: never |
-//! | row | 0: deleted; 1 · bytes; 2 · where the row before went, bytes · one of the former |
+//! | row | 0: deleted; 1 · bytes; 2 · the key's `departures`, bytes · one of the former |
 //! | locks | count u32, each: key bytes, modes u16, 0 (of a table) or 1 · requirement |
 //! | required keys | count u32, each: key bytes, requirement |
 //! | requirement | 0: alive; 1 · timestamp u64: unchanged since |
@@ -31,7 +31,7 @@ use crate::lock::Modes;
 use crate::participant::inflight::CommitSlot;
 use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions};
+use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, departures};
 
 const VERSION: u8 = 1;
 const VERSION_WITH_READS: u8 = 2;
@@ -137,9 +137,9 @@ impl Transaction {
                 Expect::Absent { constraint } => tagged(&mut out, 1, constraint),
                 Expect::Never { constraint } => tagged(&mut out, 2, constraint),
             }
-            if let Some(to) = &write.moved_to {
+            if let Some(list) = departures::of(writes.iter()) {
                 out.push(2);
-                push_bytes(&mut out, to);
+                push_bytes(&mut out, &list);
             }
             match &write.row {
                 None => out.push(0),
@@ -231,12 +231,12 @@ impl Image {
                     2 => Expect::Never { constraint: reader.u32()? },
                     _ => return Err(damaged()),
                 };
-                let (mut moved_to, mut kind) = (None, reader.u8()?);
+                let (mut departures, mut kind) = (None, reader.u8()?);
                 if kind == 2 {
-                    (moved_to, kind) = (Some(Box::new(reader.key()?)), reader.u8()?);
+                    (departures, kind) = (Some(Box::new(reader.key()?)), reader.u8()?);
                 }
                 let row = if kind == 0 { None } else { Some(Bytes::copy_from_slice(reader.bytes()?)) };
-                Ok((key, Write { at: Position::default(), row, expect, moved_to }))
+                Ok((key, Write { at: Position::default(), row, expect, departures }))
             })?,
             locks: reader.each(|reader| {
                 let (key, modes) = (reader.key()?, Modes::from_bits(reader.u16()?));

@@ -475,7 +475,7 @@ impl Transaction {
 
     pub(crate) fn restore_write(&mut self, key: Key, write: Write) {
         self.has_writes = true;
-        self.buffer.write().restore(key, write.row, write.expect, write.moved_to);
+        self.buffer.write().restore(key, write.row, write.expect, write.departures);
     }
 }
 

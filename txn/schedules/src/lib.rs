@@ -4,6 +4,8 @@
 //! decides at each atomic operation and each lock who goes on. What must hold: a read at a timestamp sees every commit of
 //! its key that ends up at or below it.
 
+// `cargo test --lib` would run the unit tests of those files, which are `txn`'s, outside of a schedule.
+#![cfg(not(test))]
 #![allow(dead_code, unreachable_pub, reason = "one key is read here, and no span")]
 #![allow(
     clippy::allow_attributes,

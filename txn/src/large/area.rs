@@ -102,7 +102,7 @@ pub(crate) fn push_value(out: &mut Vec<u8>, write: &Write, hold: Option<Hold>) {
     });
     let start = out.len();
     push_header(out, write.row.is_some(), write.expect, hold);
-    if let Some(to) = &write.moved_to {
+    if let Some(to) = &write.departures {
         out[start] |= MOVED;
         out.extend_from_slice(&(to.len() as u32).to_le_bytes());
         out.extend_from_slice(to);
@@ -163,16 +163,16 @@ fn read(at: Position, value: &[u8]) -> Result<Spilled> {
         ts => Some(Require::Unchanged(Ts(ts))),
     };
     let mut rest = &value[HEADER..];
-    let mut moved_to = None;
+    let mut departures = None;
     if value[0] & MOVED != 0 {
         let (len, behind) = rest.split_first_chunk::<4>().ok_or_else(malformed)?;
         let (to, behind) =
             behind.split_at_checked(u32::from_le_bytes(*len) as usize).ok_or_else(malformed)?;
-        (moved_to, rest) = (Some(Box::new(Key::copy_from_slice(to))), behind);
+        (departures, rest) = (Some(Box::new(Key::copy_from_slice(to))), behind);
     }
     let row = (value[0] & PUTS != 0).then(|| Bytes::copy_from_slice(rest));
     let modes = Modes::from_bits(u16::from(value[0] >> MODES_AT));
-    Ok(Spilled { write: Write { at, row, expect, moved_to }, require, modes })
+    Ok(Spilled { write: Write { at, row, expect, departures }, require, modes })
 }
 
 /// The newest write of a key below `limit` that `keeps` accepts.

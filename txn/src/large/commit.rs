@@ -29,7 +29,7 @@ use crate::ordered::OrderedReads;
 use crate::participant::RANGE;
 use crate::planted::Bug;
 use crate::transaction::Require;
-use crate::{Isolation, Key, Result, Transaction, TxnDb};
+use crate::{Isolation, Key, Result, Transaction, TxnDb, departures};
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     spill::spill(txn).await?;
@@ -171,7 +171,7 @@ pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Opt
             _ => {}
         }
     }
-    write.moved_to = oldest_first.iter().find_map(|spilled| spilled.write.moved_to.clone());
+    write.departures = departures::of(oldest_first.iter().map(|spilled| &spilled.write));
     let require = kept().filter_map(|spilled| spilled.require).reduce(Require::and);
     Some((write, require))
 }

@@ -99,7 +99,7 @@ fn write_beside(
     held: &[(Key, Hold)],
 ) -> Result<()> {
     let mut value = Vec::new();
-    let nothing = Write { at, row: None, expect: Expect::Own, moved_to: None };
+    let nothing = Write { at, row: None, expect: Expect::Own, departures: None };
     files.write(&mut |file| {
         held.iter().try_for_each(|(key, hold)| {
             value.clear();

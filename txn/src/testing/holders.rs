@@ -236,6 +236,49 @@ async fn of_two_loads_that_share_a_key_the_second_waits() {
 }
 
 #[test]
+fn rows_are_followed_through_any_moves_of_one_transaction() {
+    use rand::{Rng, SeedableRng};
+    for seed in 0..200 {
+        let mut random = rand::rngs::StdRng::seed_from_u64(seed);
+        let buffer_bytes = if seed % 2 == 0 { 1 << 20 } else { 100 };
+        let (node, db) = TestNode::start(&Limits { buffer_bytes, ..Limits::default() });
+        write(&db, 0..4);
+        node.run_jobs();
+        let (since, mut txn) = (db.snapshot_ts(), begin(&db));
+        // By key: the key that its row had at first, 9 for a new row.
+        let mut rows = [Some(0), Some(1), Some(2), Some(3), None, None];
+        for _ in 0..12 {
+            let (from, to) = (random.random_range(0..6), random.random_range(0..6));
+            if from == to && rows[from].is_none() {
+                txn.insert(key(from as u32), "new".into(), 9);
+                rows[from] = Some(9);
+            } else if rows[from].is_some() && (from == to || rows[to].is_none()) {
+                txn.delete(key(from as u32));
+                let row = rows[from].take();
+                if from != to {
+                    txn.moved(key(from as u32), key(to as u32));
+                    txn.insert(key(to as u32), "moved".into(), 9);
+                    rows[to] = row;
+                }
+            }
+            if random.random_bool(0.3) {
+                block_on(txn.spill_if_needed()).unwrap();
+                txn.start_statement();
+            }
+        }
+        block_on(txn.commit()).unwrap();
+        for first in 0..4 {
+            let expected = rows.iter().position(|row| *row == Some(first)).map(|at| key(at as u32));
+            assert_eq!(
+                block_on(begin(&db).whereabouts(&key(first), since)).unwrap(),
+                expected,
+                "seed {seed}"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_row_is_found_under_its_new_key() {
     for buffer_bytes in [1 << 20, 100] {
         let (node, db) = TestNode::start(&Limits { buffer_bytes, ..Limits::default() });
