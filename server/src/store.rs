@@ -5,12 +5,11 @@
 //! | `STORE` | `phantomdb-store <format>`: 1 or 2. Written when the first start is done |
 //! | `FEATURES` | for each feature of its catalog that a reader must know a line: its name, a blank, the version of PhantomDB that named it |
 //!
-//! Builds that read format 1 alone do not look at `FEATURES`. They know some features all the same
-//! (`sql::catalog::Feature`), so the format becomes 2 with the first one that they would pass over: until then they open
-//! the directory too.
+//! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
+//! changes. So a directory becomes format 2 when it is opened; nothing else in it has to change for that.
 //!
-//! Each file is replaced as a whole, first `FEATURES`, then `STORE`; the record that needs them comes after both. A crash
-//! in between leaves a directory that asks for more than it needs.
+//! Each file is replaced as a whole, before the record that needs it. A crash in between leaves a directory that asks for more
+//! than it needs.
 
 use parking_lot::Mutex;
 use sql::catalog::{FEATURES, Feature, Requirements};
@@ -38,7 +37,6 @@ pub(crate) struct Store {
 struct State {
     /// There is no `STORE` yet.
     is_new: bool,
-    format: Format,
     /// By name: the version that named it.
     features: BTreeMap<String, String>,
 }
@@ -62,8 +60,12 @@ impl Store {
             }
             features.insert(name.to_owned(), version.to_owned());
         }
-        let state = State { is_new: format.is_none(), format: format.unwrap_or(Format::One), features };
-        Ok(Store { dir: dir.to_owned(), state: Mutex::new(state) })
+        let state = State { is_new: format.is_none(), features };
+        let store = Store { dir: dir.to_owned(), state: Mutex::new(state) };
+        if format == Some(Format::One) {
+            store.write_format().map_err(|error| error.to_string())?;
+        }
+        Ok(store)
     }
 
     #[cfg(test)]
@@ -75,14 +77,14 @@ impl Store {
     pub(crate) fn complete(&self) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.is_new {
-            self.write_format(state.format)?;
+            self.write_format()?;
             state.is_new = false;
         }
         Ok(())
     }
 
-    fn write_format(&self, format: Format) -> storage::Result<()> {
-        let text = format!("{WORD} {}\n", format as u32);
+    fn write_format(&self) -> storage::Result<()> {
+        let text = format!("{WORD} {}\n", Format::Two as u32);
         replace_file(&RealVfs, &self.dir.join("STORE"), text.as_bytes())
     }
 }
@@ -97,12 +99,6 @@ impl Requirements for Store {
         features.insert(feature.name.to_owned(), VERSION.to_owned());
         let lines: String = features.iter().map(|(name, version)| format!("{name} {version}\n")).collect();
         replace_file(&RealVfs, &self.dir.join("FEATURES"), lines.as_bytes())?;
-        if !feature.is_in_format_1 && state.format == Format::One {
-            if !state.is_new {
-                self.write_format(Format::Two)?;
-            }
-            state.format = Format::Two;
-        }
         state.features = features;
         Ok(())
     }
@@ -137,7 +133,7 @@ mod tests {
     use super::*;
     use std::fs;
 
-    const LATER: Feature = Feature { name: "later", is_in_format_1: false, is_in: |_, _| false };
+    const LATER: Feature = Feature { name: "later", is_in: |_, _| false };
 
     #[test]
     fn a_newer_format_and_other_files_are_refused() {
@@ -154,21 +150,20 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_is_named_once_and_raises_the_format_if_it_must() {
+    fn a_feature_is_named_once() {
         let dir = tempfile::tempdir().unwrap();
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
         let store = Store::open(dir.path()).unwrap();
         store.complete().unwrap();
         store.require(&FEATURES[0]).unwrap();
         let first = format!("{} {VERSION}\n", FEATURES[0].name);
-        assert_eq!((file("STORE"), file("FEATURES")), ("phantomdb-store 1\n".into(), first.clone()));
+        assert_eq!((file("STORE"), file("FEATURES")), ("phantomdb-store 2\n".into(), first.clone()));
         // Who named it first stays there.
         fs::write(dir.path().join("FEATURES"), first.replace(VERSION, "0.0.1")).unwrap();
         let store = Store::open(dir.path()).unwrap();
         store.require(&FEATURES[0]).unwrap();
         assert_eq!(file("FEATURES"), first.replace(VERSION, "0.0.1"));
         store.require(&LATER).unwrap();
-        assert_eq!(file("STORE"), "phantomdb-store 2\n");
         let refused = Store::open(dir.path()).unwrap_err();
         let tells = format!("later, written by PhantomDB {VERSION}, which this PhantomDB {VERSION}");
         assert!(refused.contains(&tells), "{refused}");

@@ -58,9 +58,9 @@ async fn directories_of_earlier_builds_answer_as_they_did() {
         let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
         assert_eq!(differs, None, "{name}: now and then");
         assert_eq!(answers.len(), expected.len(), "{name}");
-        // What the catalog has had at the start is named now, and builds of that time know it.
+        // What the catalog has had at the start is named now, and builds of that time stay out.
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
-        assert_eq!(file("STORE"), "phantomdb-store 1\n");
+        assert_eq!(file("STORE"), "phantomdb-store 2\n");
         let features = file("FEATURES");
         assert!(
             features.contains("row-security ") && features.contains("exclusion-constraints "),
@@ -82,11 +82,8 @@ async fn a_directory_with_a_feature_of_a_later_build_is_refused() {
     client.batch_execute("create table t (a int); alter table t enable row level security").await.unwrap();
     assert_eq!(
         (file("STORE"), file("FEATURES")),
-        ("phantomdb-store 1\n".into(), format!("row-security {version}\n"))
+        ("phantomdb-store 2\n".into(), format!("row-security {version}\n"))
     );
-    // Builds that know format 1 alone would take the names in it for others.
-    client.batch_execute("create policy p on t using (a in (select a from t))").await.unwrap();
-    assert_eq!(file("STORE"), "phantomdb-store 2\n");
     drop(client);
     server.shutdown().await.unwrap();
     Server::start(&config).await.unwrap().shutdown().await.unwrap();

@@ -19,8 +19,6 @@ use std::sync::Arc;
 pub struct Feature {
     /// As the directory names it.
     pub name: &'static str,
-    /// Whether those builds know it that open every directory of format 1, whatever it names.
-    pub is_in_format_1: bool,
     /// Whether an object's record carries it, among those of its database.
     pub is_in: fn(&Descriptor, &CatalogSnapshot) -> bool,
 }
@@ -30,7 +28,6 @@ macro_rules! extension {
     ($extension:literal, $feature:literal) => {
         Feature {
             name: $feature,
-            is_in_format_1: false,
             is_in: |object, _| matches!(object, Descriptor::Extension(extension) if extension.name == $extension),
         }
     };
@@ -38,13 +35,12 @@ macro_rules! extension {
 
 /// The image of such a transaction has a part that older builds take for damage.
 pub(crate) const PREPARED_SERIALIZABLE: Feature =
-    Feature { name: "prepared-serializable", is_in_format_1: false, is_in: |_, _| false };
+    Feature { name: "prepared-serializable", is_in: |_, _| false };
 
 /// All that this build knows. One that has been in a release stays here for ever.
 pub const FEATURES: &[Feature] = &[
     Feature {
         name: "row-security",
-        is_in_format_1: true,
         is_in: |object, _| {
             let security = table_of(object).map(|table| &table.row_security);
             security.is_some_and(|security| security.enabled || !security.policies.is_empty())
@@ -52,13 +48,11 @@ pub const FEATURES: &[Feature] = &[
     },
     Feature {
         name: "exclusion-constraints",
-        is_in_format_1: true,
         is_in: |object, _| matches!(object, Descriptor::Index(index) if !index.exclusion.is_empty()),
     },
     Feature {
         // Without what their names mean, the tables of whoever asks would decide.
         name: "subqueries-in-policies",
-        is_in_format_1: false,
         is_in: |object, _| {
             let policies = table_of(object).map_or(&[][..], |table| &table.row_security.policies);
             let relations = policies.iter().flat_map(|p| p.using_relations.iter().chain(&p.check_relations));
@@ -67,6 +61,7 @@ pub const FEATURES: &[Feature] = &[
     },
     extension!("bloom", "extension-bloom"),
     extension!("btree_gin", "extension-btree_gin"),
+    extension!("btree_gist", "extension-btree_gist"),
     extension!("citext", "extension-citext"),
     extension!("fuzzystrmatch", "extension-fuzzystrmatch"),
     extension!("hstore", "extension-hstore"),
@@ -79,33 +74,21 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         // Such a body would run with the caller's rights, or find the caller's tables.
         name: "functions-with-a-session",
-        is_in_format_1: false,
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
     },
     Feature {
         name: "aggregates",
-        is_in_format_1: false,
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.aggregate.is_some()),
     },
-    Feature {
-        name: "collations",
-        is_in_format_1: false,
-        is_in: |object, _| matches!(object, Descriptor::Collation(_)),
-    },
-    Feature {
-        name: "range-types",
-        is_in_format_1: false,
-        is_in: |object, _| RangeRow::of_user(object.oid()).is_some(),
-    },
+    Feature { name: "collations", is_in: |object, _| matches!(object, Descriptor::Collation(_)) },
+    Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",
-        is_in_format_1: false,
         is_in: |object, _| matches!(object, Descriptor::Database(database) if !database.casts.is_empty()),
     },
     Feature {
         // They would run at another time, without their tables, or make the record unreadable.
         name: "constraint-triggers",
-        is_in_format_1: false,
         is_in: |object, _| {
             let is_one = |trigger: &Trigger| {
                 trigger.constraint.is_some()
@@ -120,7 +103,6 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         // Keys of arrays, ranges, rows, `jsonb` and `tsvector`.
         name: "nested-keys",
-        is_in_format_1: false,
         is_in: |object, catalog| match object {
             Descriptor::Index(index) => {
                 catalog.table(index.table).is_some_and(|table| has_nested_keys(table, catalog))
@@ -134,7 +116,6 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",
-        is_in_format_1: false,
         is_in: |object, _| match object {
             Descriptor::Database(database) => !database.role_settings.is_empty(),
             Descriptor::Role(role) => !role.settings_of_all.is_empty(),

@@ -29,8 +29,7 @@ const FORMAT: u8 = 1;
 pub(crate) const PAGE: usize = 2048;
 
 /// A build that does not know them would leave them out of copies of databases.
-pub(crate) const FEATURE: Feature =
-    Feature { name: "large-objects", is_in_format_1: false, is_in: |_, _| false };
+pub(crate) const FEATURE: Feature = Feature { name: "large-objects", is_in: |_, _| false };
 
 /// Who may do what with one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
