@@ -25,7 +25,11 @@ pub(crate) async fn start(options: Options) -> Server {
 
 /// As `postgres`.
 pub(crate) async fn connect(server: &Server) -> Client {
-    let login = format!("host=127.0.0.1 port={} user=postgres dbname=postgres", server.sql_addr.port());
+    connect_to(server, "postgres").await
+}
+
+pub(crate) async fn connect_to(server: &Server, database: &str) -> Client {
+    let login = format!("host=127.0.0.1 port={} user=postgres dbname={database}", server.sql_addr.port());
     let (client, connection) = tokio_postgres::connect(&login, NoTls).await.unwrap();
     tokio::spawn(connection);
     client

@@ -34,6 +34,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use storage::Ts;
 
+/// What the names of sessions' schemas begin with.
+pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
+
 /// What was compiled from one snapshot, by OID: shared by its clones and dropped by the first change.
 #[derive(Clone, Debug, Default)]
 struct Compiled {
@@ -96,6 +99,11 @@ impl CatalogSnapshot {
 
     pub fn schema(&self, name: &str) -> Option<Oid> {
         self.schemas.get(name).copied()
+    }
+
+    /// Whether a schema is that of a session.
+    pub fn is_temporary(&self, schema: Oid) -> bool {
+        self.get(schema).is_some_and(|schema| schema.name().starts_with(TEMPORARY_SCHEMA))
     }
 
     pub fn role(&self, name: &str) -> Option<&RoleDescriptor> {

@@ -192,8 +192,8 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         }
         Definition::Comment { on, text } => comment::set(on, text.as_ref(), cx).await.map(|()| "COMMENT")?,
         Definition::CreateCast(create) => cast::create(create, cx).await.map(|()| "CREATE CAST")?,
-        Definition::DropCast { source, target, if_exists } => {
-            cast::drop(source, target, *if_exists, cx).await.map(|()| "DROP CAST")?
+        Definition::DropCast { source, target, if_exists, cascade } => {
+            cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
         Definition::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?

@@ -6,6 +6,7 @@
 
 mod document;
 mod nested;
+mod output;
 mod point;
 mod run;
 mod scan;

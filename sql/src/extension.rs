@@ -68,7 +68,7 @@ pub(crate) const ALL: &[Known] = &[
         version: "1.7",
         comment: "support for indexing common datatypes in GiST",
         script: "",
-        rows: "",
+        rows: include_str!("extension/btree_gist.tsv"),
         missing: &[],
     },
     Known {
@@ -186,6 +186,11 @@ pub(crate) fn lacking(function: &str) -> Option<&'static Known> {
 }
 
 impl Known {
+    /// Whether others than superusers may create it.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.name != "bloom"
+    }
+
     /// The rows that it brings to a catalog of `pg_catalog`.
     pub(crate) fn rows_of(&self, catalog: &'static str) -> impl Iterator<Item = &'static str> + use<> {
         self.rows.lines().filter_map(move |line| line.strip_prefix(catalog)?.strip_prefix('\t'))

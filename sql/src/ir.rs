@@ -66,7 +66,8 @@ pub enum ExprKind {
     /// `$n`, from 1.
     Param(u16),
     /// A function or operator by the OID of its `pg_proc` row; arguments already coerced. The
-    /// operator's OID is kept for display and index matching (`Oid::NONE` for a function call).
+    /// operator's OID is kept for display and index matching (`Oid::NONE` for a function call,
+    /// the cast's for a cast of the user).
     Call {
         function: Oid,
         operator: Oid,

@@ -15,7 +15,6 @@ pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
 pub use prepared::{Ending, Finisher, PreparedInfo, PreparedTransactions};
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
-pub(crate) use temporary::PREFIX as TEMPORARY_SCHEMA;
 
 use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
 use crate::exec::{Bodies, PendingRows};

@@ -164,6 +164,11 @@ pub fn quote_identifier(name: &str) -> String {
     if plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
+/// `'text'` as definitions show it: a backslash stands for itself.
+pub fn quote_standard(value: &str) -> String {
+    format!("'{}'", value.replace('\'', "''"))
+}
+
 /// `'text'`, `E'te\\xt'` with backslashes.
 pub fn quote_literal(value: &str) -> String {
     let quoted = value.replace('\'', "''");

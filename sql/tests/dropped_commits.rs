@@ -3,7 +3,7 @@
 
 use sql::Oid;
 use sql::catalog::store::{descriptor_key, insert};
-use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor};
+use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use sql::exec::TxnHandle;
 use sql::node::{SequenceState, SqlNode, SqlOptions};
 use sql::statistics::TableStatistics;
@@ -114,7 +114,7 @@ async fn a_sequence_that_is_set_forgets_the_values_at_hand() {
 async fn statistics_are_known_to_the_planner_as_soon_as_they_are_kept() {
     let node = start().await;
     for wakes in 1.. {
-        let table = Oid(FIRST + wakes);
+        let table = &TableDescriptor { oid: Oid(FIRST + wakes), ..Default::default() };
         let statistics = TableStatistics { rows: 7.0, ..Default::default() };
         let done = drop_after(wakes, node.statistics.put(&node.db, table, statistics)).await;
         comes("ANALYZE", || node.statistics.of(table).is_some()).await;

@@ -67,7 +67,7 @@ impl Binder<'_> {
                 CastMethod::Binary => CastKind::Relabel,
             });
         }
-        if let Some(cast) = self.catalog.cast(from, to) {
+        if let Some(cast) = self.user_cast(from, to) {
             if cast.context() > context {
                 return None;
             }
@@ -161,10 +161,11 @@ impl Binder<'_> {
             None if expr.ty.oid == Oid::UNKNOWN => CastKind::InOut,
             None => return Err(self.cannot_cast(expr.ty.oid, to, expr.at)),
         };
+        self.note_cast(expr.ty.oid, to);
         if let CastKind::Function(function) = kind
             && let Some(function) = self.catalog.function(function)
         {
-            return self.cast_by(function, expr, explicit);
+            return self.cast_by(function, expr, to, explicit);
         }
         // varchar as text and the like keep their modifier.
         let at = expr.at;
@@ -172,12 +173,25 @@ impl Binder<'_> {
     }
 
     /// Calls a user's function for a cast. It may also want to know the modifier, and whether somebody asked for the cast.
-    fn cast_by(&mut self, function: &FunctionDescriptor, value: Expr, explicit: bool) -> Result<Expr> {
-        let at = value.at;
+    fn cast_by(
+        &mut self,
+        function: &FunctionDescriptor,
+        value: Expr,
+        to: Oid,
+        explicit: bool,
+    ) -> Result<Expr> {
+        let (at, cast) = (value.at, self.catalog.cast(value.ty.oid, to));
         let modifier = Expr::constant(Datum::Int4(-1), self.ty(Oid::INT4));
         let asked = Expr::constant(Datum::Bool(explicit), self.ty(Oid::BOOL));
         let given = [value, modifier, asked].into_iter().take(function.args.len());
-        self.user_call(function, given.map(Some), at)
+        // The text has no name of the function that could be written down.
+        let mut call = self.user_call(function, given.map(Some), None)?.with_at(at);
+        if let (ExprKind::Call { function: called, operator, .. }, Some(cast)) = (&mut call.kind, cast)
+            && *called == function.oid
+        {
+            *operator = cast.oid;
+        }
+        Ok(call)
     }
 
     fn type_param(&mut self, n: u16, to: Oid, at: Offset) -> Result<Expr> {

@@ -4,6 +4,7 @@
 //! for the parameters. Whatever else a body does runs statements: such a call stays one (`user_call`).
 
 use super::coerce::place;
+use super::scope::Clause;
 use super::volatility::may_change;
 use super::{Binder, NamedParam, ParamTypes};
 use crate::catalog::{FunctionArg, FunctionDescriptor};
@@ -52,6 +53,13 @@ impl Binder<'_> {
         }
         let is_value = !function.returns_set && function.columns.is_empty();
         if !is_value || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
+            return Ok(None);
+        }
+        // Other settings act when values are printed. A row of nulls is no null argument, though IS NULL holds for it.
+        let has_settings = function.settings.iter().any(|(name, _)| name != "search_path");
+        if (has_settings || function.strict && args.iter().any(|arg| self.is_row(arg)))
+            && self.clause != Clause::Default
+        {
             return Ok(None);
         }
         let Some(text) = query_of(function)? else { return Ok(None) };

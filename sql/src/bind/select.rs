@@ -7,8 +7,8 @@ use super::locking::refuse_on_values;
 use super::scope::Clause;
 use super::walk::same;
 use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, SetOp,
-    SetOpKind, Target,
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind,
+    SetOp, SetOpKind, Target,
 };
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
@@ -173,9 +173,21 @@ impl Binder<'_> {
     fn origin(&self, expr: &Expr) -> Option<(Oid, i16)> {
         let ExprKind::Column(c) = &expr.kind else { return None };
         let level = self.levels.len().checked_sub(1 + usize::from(c.levels_up))?;
+        let place = usize::try_from(c.column - 1).ok();
+        let of = |query: &Query| query.targets.get(place?)?.origin;
         match &self.levels[level].query.ranges.get(c.range.0 as usize)?.kind {
             RangeKind::Table(table) => Some((table.oid(), c.column)),
             RangeKind::Virtual(oid) => Some((*oid, c.column)),
+            RangeKind::Subquery { query, .. } => {
+                query.view.as_ref().map_or_else(|| of(query), |view| Some((view.oid(), c.column)))
+            }
+            RangeKind::Cte { levels_up, index } => {
+                let around = &self.levels[level.checked_sub(usize::from(*levels_up))?].query;
+                match &around.ctes.get(*index as usize)?.body {
+                    CteBody::Query(query) => of(query),
+                    CteBody::Modify(modify) => modify.returning.get(place?)?.origin,
+                }
+            }
             _ => None,
         }
     }

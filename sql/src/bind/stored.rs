@@ -4,7 +4,7 @@
 use super::select::output_columns;
 use super::{BindContext, Binder};
 use crate::catalog::{
-    Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, ViewDescriptor,
+    Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
 use crate::ir::{Bound, CteBody, Expr, ExprKind, Offset, Query, RangeColumn, RangeEntry, RangeKind};
 use crate::parse::{self, Body, Statement};
@@ -204,6 +204,23 @@ impl<'a> Binder<'a> {
     pub(super) fn note_function(&self, at: Offset, oid: Oid) {
         if let (Names::Noted(noted), Some(at)) = (&self.names, at) {
             noted.borrow_mut().functions.push((at, oid));
+        }
+    }
+
+    /// The user's cast between two types. A view knows only those that it was made with.
+    pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
+        self.catalog.cast(from, to).filter(|cast| match self.names {
+            Names::Stored(stored) => stored.types.iter().any(|(_, noted)| *noted == cast.oid),
+            _ => true,
+        })
+    }
+
+    pub(super) fn note_cast(&self, from: Oid, to: Oid) {
+        let of_elements = || self.catalog.cast(self.element_of(from)?, self.element_of(to)?);
+        if matches!(self.names, Names::Noted(_))
+            && let Some(cast) = self.catalog.cast(from, to).or_else(of_elements)
+        {
+            self.note_type(&format!("CAST {}", cast.oid), cast.oid);
         }
     }
 

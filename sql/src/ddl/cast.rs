@@ -1,6 +1,6 @@
 //! CREATE CAST and DROP CAST.
 
-use super::{change, drop, names, rewrite, routine};
+use super::{change, dependency, drop, names, rewrite, routine};
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
 use crate::exec::ExecContext;
 use crate::parse::definition::{CastBy, CreateCast, RoutineKind};
@@ -35,18 +35,26 @@ pub(super) async fn create(create: &CreateCast, cx: &mut ExecContext<'_>) -> Res
     let oid = cx.node.next_oid().await?;
     let mut database = own_database(cx)?;
     database.casts.push(UserCast { oid, source, target, method, context: create.context, comment: None });
-    change::replace(cx, Descriptor::Database(database)).await
+    change::replace(cx, Descriptor::Database(database)).await?;
+    // Kept expressions are bound anew at each use, and must go on meaning what they did.
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let [changed, _, ..] = dependency::all_of(names.catalog, &[dependency::Object::Cast(oid)])[..] else {
+        return Ok(());
+    };
+    Err(SqlError::not_built("a cast that changes the meaning of an existing definition")
+        .with_detail(format!("This concerns {}.", dependency::describe(&names, changed.object))))
 }
 
 pub(super) async fn drop(
     source: &DataType,
     target: &DataType,
     if_exists: bool,
+    cascade: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     match own(source, target, cx) {
         Err(error) if error.code() == SqlState::UNDEFINED_OBJECT => names::missing(error, if_exists, cx),
-        found => remove(found?, cx).await,
+        found => drop::with_dependents(&[dependency::Object::Cast(found?)], cascade, cx).await,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
-use super::partition;
+use super::{names, partition};
 use crate::catalog::store::{descriptor_key, encode, name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::ExecContext;
@@ -64,6 +64,12 @@ pub(super) async fn write(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> R
 }
 
 async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) -> Result<()> {
+    // Rows of temporary tables are in no log, and their schema goes with its session.
+    let mut schemas = old.schema().into_iter().chain(new.schema());
+    if old.schema() != new.schema() && schemas.any(|schema| cx.txn.catalog().snapshot().is_temporary(schema))
+    {
+        return Err(names::moves_temporary());
+    }
     let name = Key::from(name_key(new)?);
     lock(cx, &name).await?;
     let txn = cx.txn.write(cx.node, "ALTER")?;

@@ -236,8 +236,12 @@ async fn unique(cx: &mut ExecContext<'_>, oid: Oid, unique: &UniqueConstraint) -
     let deferral = foreign_key::deferral(unique.characteristics.as_ref())?;
     let table = current(cx, oid)?;
     let columns = key_columns(&table, &unique.columns, "unique")?;
-    let names: Vec<&str> =
-        columns.iter().filter_map(|c| table.column(c.column)).map(|c| c.name.as_str()).collect();
+    let names: Vec<&str> = columns
+        .iter()
+        .filter_map(|c| table.column(c.column))
+        .map(|c| c.name.as_str())
+        .chain(unique.include.iter().map(|name| &name.value[..]))
+        .collect();
     let name = match &unique.name {
         Some(name) => fold(name),
         None => made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, "key", |_| false),

@@ -24,6 +24,10 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         return Ok(without_rows.to_owned());
     }
     let (query, stored) = view::bound(cx, &create.query)?;
+    if create.materialized && view::reads_temporary(cx, &stored) {
+        let message = "materialized views must not use temporary tables or views";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     check_options(&create.options)?;
     let columns = view::columns(&query, &create.columns, "too many column names were specified")?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);

@@ -8,6 +8,7 @@ use crate::exec::ExecContext;
 use crate::large_object::store::spans as large_objects;
 use crate::parse::access::RoleName;
 use crate::parse::definition::AlterAction;
+use crate::table::storage_of;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -110,7 +111,7 @@ pub(super) async fn drop(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     if let Some(inside) = cx.node.catalog.snapshot(oid) {
         for object in inside.objects().filter(|object| object.database() == oid) {
             if let Descriptor::Table(table) = &**object {
-                let span = inside.codec(table.oid)?.storage_span();
+                let span = storage_of(table);
                 super::truncate::drop_storage(cx, span).await?;
             }
             let txn = cx.txn.write(cx.node, "DROP DATABASE")?;

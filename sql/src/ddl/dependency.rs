@@ -2,24 +2,25 @@
 //!
 //! An object that cannot be without another goes silently with it (a table's indexes); one that uses
 //! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
-//! on some objects, in the order in which it has to go; `message` tells of it.
+//! on some objects, in the order in which it has to go. `texts` looks into kept expressions, `message` tells of it.
 
 mod message;
+mod texts;
 
-pub(super) use message::{confirm, kind_word, required_by};
+pub(super) use message::{confirm, describe, kind_word, required_by};
+pub(super) use texts::is_named_in_expressions;
+use texts::{of_cast, of_collation, of_extension, of_texts};
 
 use super::stored::StoredText;
 use crate::Oid;
-use crate::bind::{bind_stored_expr, binds_stored, kept_function};
+use crate::bind::kept_function;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, UserCast, UserCastMethod,
 };
-use crate::expr::domain_row;
 use crate::extension::{self, Known};
 use crate::oid::derived;
 use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
-use crate::types::TypeRef;
 
 /// Something that can be dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +38,19 @@ pub(super) enum Object {
 }
 
 impl Object {
+    /// Itself, or what it is a part of.
+    pub(super) fn home(self) -> Oid {
+        use Object::{Cast, Column, Constraint, Default, Policy, Trigger, Whole};
+        let (Whole(oid)
+        | Cast(oid)
+        | Column(oid, _)
+        | Default(oid, _)
+        | Constraint(oid, _)
+        | Trigger(oid, _)
+        | Policy(oid, _)) = self;
+        oid
+    }
+
     fn whole(self) -> Option<Oid> {
         match self {
             Object::Whole(oid) => Some(oid),
@@ -232,11 +246,8 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
             _ => {}
         },
         Object::Column(table, number) => of_column(catalog, table, number, &mut add),
-        Object::Default(..)
-        | Object::Constraint(..)
-        | Object::Trigger(..)
-        | Object::Policy(..)
-        | Object::Cast(_) => {}
+        Object::Default(..) | Object::Constraint(..) | Object::Trigger(..) | Object::Policy(..) => {}
+        Object::Cast(cast) => of_cast(catalog, cast, &mut add),
     }
     if let Object::Whole(oid) = object {
         let needs = |cast: &&UserCast| {
@@ -374,112 +385,6 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
         .for_each(|user| add(Object::Whole(user.oid()), Bond::Use));
     let name = kept_function(oid);
     of_texts(catalog, &|text, _| text.contains(&name), add);
-}
-
-/// What keeps a query or an expression that means nothing without an extension.
-fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    let mut without = catalog.clone();
-    without.remove(oid);
-    for (view, query) in stored_queries(catalog) {
-        if !binds_stored(&without, query) && binds_stored(catalog, query) {
-            add(Object::Whole(view), Bond::Use);
-        }
-    }
-    of_name(catalog, oid, add);
-}
-
-/// What is sorted under a collation.
-fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    let is_under = |ty: TypeRef| ty.collation == oid;
-    for object in catalog.objects() {
-        let whole = object.oid();
-        let uses = match &**object {
-            Descriptor::Table(_) | Descriptor::Composite(_) => {
-                let columns = catalog.row_columns(derived::row_type(whole)).unwrap_or_default().iter();
-                columns
-                    .filter(|c| !c.dropped && is_under(c.ty))
-                    .for_each(|c| add(Object::Column(whole, c.number), Bond::Use));
-                false
-            }
-            Descriptor::Index(index) => index.columns.iter().any(|column| column.collation == oid),
-            _ => catalog.domain(whole).is_some_and(|domain| is_under(domain.base)),
-        };
-        if uses {
-            add(Object::Whole(whole), Bond::Use);
-        }
-    }
-    let views =
-        stored_queries(catalog).filter(|(_, query)| query.types.iter().any(|(_, named)| *named == oid));
-    views.for_each(|(view, _)| add(Object::Whole(view), Bond::Use));
-    of_name(catalog, oid, add);
-}
-
-/// Whether a kept expression finds an object by its name.
-pub(super) fn is_named_in_expressions(catalog: &CatalogSnapshot, oid: Oid) -> bool {
-    let mut is_named = false;
-    of_name(catalog, oid, &mut |_, _| is_named = true);
-    is_named
-}
-
-/// What keeps an expression that means nothing without an object.
-fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    let mut without = catalog.clone();
-    without.remove(oid);
-    let binds = |catalog: &CatalogSnapshot, text: &str, table: Option<&TableDescriptor>| {
-        bind_stored_expr(catalog, text, table, None).is_ok()
-    };
-    let needs = |text: &str, table: Option<&TableDescriptor>| {
-        !binds(&without, text, table) && binds(catalog, text, table)
-    };
-    of_texts(catalog, &needs, add);
-}
-
-/// What keeps an expression that a test takes; the test also gets the table whose columns stand in it.
-fn of_texts(
-    catalog: &CatalogSnapshot,
-    test: &dyn Fn(&str, Option<&TableDescriptor>) -> bool,
-    add: &mut dyn FnMut(Object, Bond),
-) {
-    for object in catalog.objects() {
-        let table = match &**object {
-            Descriptor::Table(table) => Some(table),
-            Descriptor::Index(index) => catalog.table(index.table),
-            _ => None,
-        };
-        let calls = |text: &Option<String>| text.as_ref().is_some_and(|text| test(text, table));
-        match &**object {
-            Descriptor::Table(table) => {
-                for column in table.live_columns() {
-                    if calls(&column.default) {
-                        add(Object::Default(table.oid, column.number), Bond::Use);
-                    }
-                    if calls(&column.generated) {
-                        add(Object::Column(table.oid, column.number), Bond::Use);
-                    }
-                }
-                let checks = table.checks.iter().filter(|check| test(&check.expr, Some(table)));
-                checks.for_each(|check| add(Object::Constraint(table.oid, check.oid), Bond::Use));
-            }
-            Descriptor::Index(index)
-                if calls(&index.predicate) || index.columns.iter().any(|column| calls(&column.expr)) =>
-            {
-                add(Object::Whole(index.oid), Bond::Use);
-            }
-            Descriptor::Function(function) if function.args.iter().any(|arg| calls(&arg.default)) => {
-                add(Object::Whole(function.oid), Bond::Use);
-            }
-            Descriptor::Type(ty) => {
-                let TypeDefinition::Domain(domain) = &ty.definition else { continue };
-                if calls(&domain.default) {
-                    add(Object::Whole(ty.oid), Bond::Use);
-                }
-                let value = domain_row(domain.base);
-                let checks = domain.checks.iter().filter(|check| test(&check.expr, Some(&value)));
-                checks.for_each(|check| add(Object::Constraint(ty.oid, check.oid), Bond::Use));
-            }
-            _ => {}
-        }
-    }
 }
 
 fn of_column(catalog: &CatalogSnapshot, table: Oid, number: i16, add: &mut dyn FnMut(Object, Bond)) {

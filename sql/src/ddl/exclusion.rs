@@ -119,6 +119,7 @@ fn operator(
         return refused(message, "Only commutative operators can be used in exclusion constraints.");
     }
     let (knows, family) = match operator_family(cx.txn.catalog().snapshot(), method, ty.oid) {
+        Some(family) if family.is_of_btree_gist() => (matches!(name, "=" | "<>"), family.name),
         Some(family) => (family.has(operator), family.name),
         None => (matches!(name, "=" | "<>"), String::new()),
     };

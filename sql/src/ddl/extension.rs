@@ -29,12 +29,21 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         );
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
+    let denied = || {
+        SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            format!("permission denied to create extension \"{name}\""),
+        )
+    };
+    if !known.is_trusted() && !cx.info.superuser {
+        return Err(denied().with_hint("Must be superuser to create this extension."));
+    }
     let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
     let object = Object::of(database);
     if object.is_some_and(|o| !o.rights(catalog, cx.info.role).held.contains(Privileges::CREATE)) {
-        let message = format!("permission denied to create extension \"{name}\"");
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
-            .with_hint("Must have CREATE privilege on current database to create this extension."));
+        return Err(
+            denied().with_hint("Must have CREATE privilege on current database to create this extension.")
+        );
     }
     let schema = match &create.schema {
         Some(schema) => new_schema(schema, cx)?,
@@ -59,6 +68,8 @@ async fn add_functions(known: &Known, extension: Oid, schema: Oid, cx: &mut Exec
         let name = parts(&create.name)?.pop().unwrap_or_default();
         let mut function = function::described(&create, schema, name, cx)?;
         function.extension = Some(extension);
+        // Who installs it must not replace what others take for the extension's.
+        function.owner = Oid::BOOTSTRAP_ROLE;
         function.oid = cx.node.next_oid().await?;
         refuse_taken(&function, cx)?;
         change::create(cx, Descriptor::Function(function)).await?;

@@ -235,7 +235,7 @@ fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<Function
         behind += usize::from(arg.mode != ArgumentMode::Out);
     }
     if let Some(Returned::Table(table)) = &create.returns {
-        if create.args.iter().any(|arg| arg.mode != ArgumentMode::In) {
+        if create.args.iter().any(|arg| matches!(arg.mode, ArgumentMode::Out | ArgumentMode::InOut)) {
             let message = "OUT and INOUT arguments aren't allowed in TABLE functions";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }

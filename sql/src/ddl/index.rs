@@ -3,12 +3,13 @@
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::{change, online, partition, rewrite, volatility};
-use crate::bind::{Kept, bind_stored_condition, bind_stored_expr, output_type};
+use crate::bind::{Kept, bind_stored_condition, bind_stored_expr, functions_kept, output_type};
 use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::ir::Expr as Bound;
 use crate::parse::definition::Reindexed;
 use crate::pgcatalog::{Names, class_for};
+use crate::quote::quote_identifier;
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, extension};
@@ -34,7 +35,11 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
     let name = match &create.name {
         Some(name) => parts(name)?.pop().unwrap_or_default(),
         None => {
-            let names: Vec<String> = columns.iter().map(|c| c.plain_name(&table)).collect();
+            let names: Vec<String> = columns
+                .iter()
+                .map(|c| name_part(cx, &table, c))
+                .chain(create.include.iter().map(fold))
+                .collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
             made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, "idx", |_| false)
         }
@@ -84,7 +89,10 @@ fn refuse_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
     let has_one_column = matches!(method, AccessMethod::Hash | AccessMethod::Hnsw | AccessMethod::IvfFlat);
     let lacks = [
         (create.unique, "unique indexes"),
-        (!create.include.is_empty() && method != AccessMethod::Gist, "included columns"),
+        (
+            !create.include.is_empty() && !matches!(method, AccessMethod::Gist | AccessMethod::SpGist),
+            "included columns",
+        ),
         (create.columns.len() > 1 && has_one_column, "multicolumn indexes"),
         (create.columns.iter().any(ordered), "ASC/DESC options"),
     ];
@@ -322,6 +330,15 @@ fn operator_class(cx: &ExecContext<'_>, name: &ObjectName, ty: Oid) -> Result<Oi
     }
 }
 
+/// What a column adds to the name of its index. The text of an expression has the user's functions by OID.
+fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn) -> String {
+    let name = column.plain_name(table);
+    let called = functions_kept(&quote_identifier(&name))
+        .next()
+        .and_then(|oid| cx.txn.catalog().snapshot().function(oid));
+    called.map_or(name, |function| function.name.clone())
+}
+
 /// Numbers of INCLUDE columns.
 pub(super) fn included(table: &TableDescriptor, names: &[Ident]) -> Result<Vec<i16>> {
     names.iter().map(|name| column_number(table, &fold(name))).collect()
@@ -388,13 +405,13 @@ pub(super) async fn reindex(
     }
     for oid in indexes {
         let Some(mut index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
-        // The rows themselves are the primary index.
-        if !index.has_entries() {
-            continue;
-        }
         let mut table = current(cx, index.table)?;
         if matches!(what, Reindexed::Index | Reindexed::Table) {
             change::require_owner(cx, "index", &index.name, table.owner)?;
+        }
+        // The rows themselves are the primary index.
+        if !index.has_entries() {
+            continue;
         }
         if concurrently && online::may(cx, &table, &index) {
             online::rebuild(cx, &table, &index).await?;

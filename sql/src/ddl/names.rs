@@ -125,9 +125,16 @@ pub(super) fn schema_named(name: &str, cx: &ExecContext<'_>) -> Result<Oid> {
 
 /// The schema that an object moves to: it takes CREATE there.
 pub(super) fn new_schema(name: &Ident, cx: &ExecContext<'_>) -> Result<Oid> {
+    if fold(name).starts_with("pg_temp") {
+        return Err(moves_temporary());
+    }
     let oid = schema_named(&fold(name), cx)?;
     require_schema(cx.txn.catalog().snapshot(), cx.info.role, oid, Privileges::CREATE)?;
     Ok(oid)
+}
+
+pub(super) fn moves_temporary() -> SqlError {
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cannot move objects into or out of temporary schemas")
 }
 
 /// An existing table, or 42P01 / 42809.

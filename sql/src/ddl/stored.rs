@@ -2,7 +2,9 @@
 //! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
 
 use super::rewrite::{bind_default, with_binder};
-use crate::bind::{bind_stored_expr, bind_trigger_condition, functions_called, kept_function};
+use crate::bind::{
+    bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called, kept_function,
+};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::exec::ExecContext;
 use crate::expr::{EvalContext, compile};
@@ -10,7 +12,7 @@ use crate::ir::{Expr, ExprKind};
 use crate::quote::quote_identifier;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
-use crate::{Oid, Result, privilege};
+use crate::{Oid, Result, SqlState, privilege};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
@@ -140,7 +142,12 @@ pub(super) fn granted_text(
         let object = privilege::Object::function(function);
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
     }
-    Ok(named_by_oid(text, called))
+    let text = named_by_oid(text, called);
+    // Binding asks for the right to what their bodies call.
+    match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
+        Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),
+        _ => Ok(text),
+    }
 }
 
 /// A text with other names for the functions that it calls, each with the place of its name.

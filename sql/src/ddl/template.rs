@@ -5,11 +5,11 @@ use super::database::is_template;
 use super::fill::Filler;
 use crate::catalog::store::insert;
 use crate::catalog::{
-    CatalogSnapshot, DatabaseDescriptor, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor,
+    CatalogSnapshot, DatabaseDescriptor, Descriptor, SequenceDescriptor, SequencePosition, TEMPORARY_SCHEMA,
+    TableDescriptor,
 };
 use crate::exec::ExecContext;
 use crate::large_object::store::spans as large_objects;
-use crate::node::TEMPORARY_SCHEMA;
 use crate::privilege::member::has_rights_of;
 use crate::table::storage_of;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};

@@ -5,6 +5,7 @@ use super::names::{parts, qualified, target as permanent_target};
 use super::{change, dependency};
 use crate::catalog::{Descriptor, SchemaDescriptor};
 use crate::exec::ExecContext;
+use crate::pgcatalog::Names;
 use crate::privilege::Object;
 use crate::session::info::Behalf;
 use crate::words::{OnCommit, Privileges};
@@ -80,6 +81,9 @@ pub(crate) async fn discard(cx: &mut ExecContext<'_>) -> Result<()> {
 pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
+    if !cx.txn.catalog().changes().is_empty() {
+        refuse_lasting_users(schema, cx)?;
+    }
     let tables = catalog.relations_in(schema).filter_map(|d| match &**d {
         Descriptor::Table(table) => Some((table.oid, table.on_commit)),
         _ => None,
@@ -91,6 +95,7 @@ pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
                 super::drop::with_dependents(&[dependency::Object::Whole(table)], true, cx).await?
             }
             _ => {
+                refuse_kept_children(table, cx)?;
                 let codec = super::rewrite::codec(cx, table)?;
                 // All rows are of this transaction: most often they are still with it.
                 cx.txn.open(cx.node).forget_writes(&codec.storage_span());
@@ -101,4 +106,35 @@ pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// 0A000 for a lasting object that uses a function, type or sequence of the session: nobody would drop it along with them.
+fn refuse_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
+    let catalog = cx.txn.catalog().snapshot();
+    let others = catalog
+        .relations_in(schema)
+        .filter(|found| matches!(***found, Descriptor::Composite(_) | Descriptor::Sequence(_)));
+    let own = catalog.functions_in(schema).chain(catalog.types_in(schema)).chain(others);
+    let own: Vec<_> = own.map(|found| dependency::Object::Whole(found.oid())).collect();
+    let lasts =
+        |user: &dependency::Object| catalog.get(user.home()).and_then(|home| home.schema()) != Some(schema);
+    let Some(user) = dependency::all_of(catalog, &own).into_iter().map(|found| found.object).find(lasts)
+    else {
+        return Ok(());
+    };
+    let user = dependency::describe(&Names { catalog, session: cx.info }, user);
+    Err(SqlError::not_built("a permanent object that depends on a temporary one")
+        .with_detail(format!("This concerns {user}.")))
+}
+
+/// 0A000 for a table that is emptied while one that refers to it keeps its rows.
+fn refuse_kept_children(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+    let mut children = cx.txn.catalog().snapshot().referencing(table);
+    match children.any(|child| child.on_commit == OnCommit::PreserveRows) {
+        true => Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "unsupported ON COMMIT and foreign key combination",
+        )),
+        false => Ok(()),
+    }
 }

@@ -67,6 +67,11 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         check_condition(&trigger, &table, condition, cx)?;
     }
     match table.triggers.iter_mut().find(|known| known.name == trigger.name) {
+        Some(known) if create.or_replace && known.constraint.is_some() => {
+            let message =
+                format!("trigger \"{}\" for relation \"{}\" is a constraint trigger", known.name, table.name);
+            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+        }
         Some(known) if create.or_replace => {
             trigger.oid = known.oid;
             *known = trigger;

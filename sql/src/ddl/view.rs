@@ -76,7 +76,7 @@ pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, S
     rewrite::with_binder(cx, |bind_cx| bind_stored(bind_cx, query))
 }
 
-fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool {
+pub(super) fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool {
     let catalog = cx.txn.catalog().snapshot();
     let own = cx.info.temporary_schema(catalog);
     let schema = |relation: Oid| catalog.get(relation).and_then(|found| found.schema());

@@ -153,7 +153,10 @@ pub(crate) fn plan_inner(
     let setting = as_call(&given)?;
     let is_set = setting.is_some();
     let statement = setting.unwrap_or(given);
-    if !matches!(statement.body, Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_)) {
+    if !matches!(
+        statement.body,
+        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_)
+    ) {
         return Err(SqlError::not_built("this statement in PL/pgSQL"));
     }
     if let Some(what) = crate::ddl::runs_alone(&statement) {

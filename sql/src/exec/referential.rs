@@ -18,6 +18,7 @@ use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, TargetRows};
 use crate::session::SessionInfo;
 use crate::session::info::Behalf;
 use crate::types::{Datum, TypeRef};
+use crate::words::{TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -42,15 +43,30 @@ struct Rule {
 /// The tables whose rows actions have changed, compiled once a statement.
 type Rules = HashMap<Oid, Rule>;
 
+/// To the triggers of a referencing table, all that actions do to it by one event is one statement.
+struct Cascade {
+    plan: Arc<ModifyPlan>,
+    event: TriggerEvent,
+    changed: Vec<ChangedRow>,
+}
+
+type ChangedRow = (TriggerEvent, Option<Vec<Datum>>, Option<Vec<Datum>>);
+
 impl Change<'_, '_> {
     /// Carries out the actions of the foreign keys that point at changed rows, then asks again for the
     /// keys whose rows were not there when the rows that refer to them were written.
     pub(super) async fn settle(&mut self) -> Result<()> {
         let mut tasks = vec![];
         push_tasks(&mut tasks, self.modify, std::mem::take(&mut self.referenced));
-        let mut rules = Rules::new();
+        let (mut rules, mut cascades) = (Rules::new(), vec![]);
         while let Some(task) = tasks.pop() {
-            self.act(&task, &mut rules, &mut tasks).await?;
+            self.act(&task, &mut rules, &mut tasks, &mut cascades).await?;
+        }
+        for Cascade { plan, event, changed } in cascades {
+            let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
+            heard.after = changed;
+            heard.after_rows().await?;
+            heard.triggers_of_event(TriggerTiming::After, event).await?;
         }
         for missing in std::mem::take(&mut self.missing) {
             foreign_key::settle(&missing, &self.eval, self.cx).await?;
@@ -58,7 +74,13 @@ impl Change<'_, '_> {
         self.check_deferrable().await
     }
 
-    async fn act(&mut self, task: &Task, rules: &mut Rules, tasks: &mut Vec<Task>) -> Result<()> {
+    async fn act(
+        &mut self,
+        task: &Task,
+        rules: &mut Rules,
+        tasks: &mut Vec<Task>,
+        cascades: &mut Vec<Cascade>,
+    ) -> Result<()> {
         let (reference, (old, new)) = (&task.reference, &*task.row);
         let key: Vec<Datum> = reference.parent_columns.iter().map(|c| old[*c].clone()).collect();
         let stays = new
@@ -90,7 +112,11 @@ impl Change<'_, '_> {
                     (Action::Cascade, Some(new)) => Some(new_key(reference, new)?),
                     _ => Some(self.emptied(reference, action, &rule.owner)?),
                 };
-                let replaced = self.change_children(reference, &rule, &key, set.as_deref()).await?;
+                let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
+                let cascade = self.cascade(&rule, event, cascades).await?;
+                let (replaced, changed) =
+                    self.change_children(reference, &rule, &key, set.as_deref()).await?;
+                cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
                 push_tasks(tasks, &rule.plan, replaced);
                 if action == Action::SetDefault {
                     // The default may be the very key that went away.
@@ -100,6 +126,33 @@ impl Change<'_, '_> {
                 Ok(())
             }
         }
+    }
+
+    /// The place of the cascade that an action belongs to; a new one runs its BEFORE triggers. `None`: it is part of this
+    /// very statement, whose own rows its triggers of statements see too.
+    async fn cascade(
+        &mut self,
+        rule: &Rule,
+        event: TriggerEvent,
+        all: &mut Vec<Cascade>,
+    ) -> Result<Option<usize>> {
+        let table = rule.plan.codec.table.oid;
+        let has_statement_triggers = rule.plan.triggers.iter().any(|plan| !plan.trigger.each_row);
+        if has_statement_triggers
+            && table == self.modify.codec.table.oid
+            && self.statement_events().contains(&event)
+        {
+            return Ok(None);
+        }
+        if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
+            return Ok(Some(known));
+        }
+        let mut cx = self.cx.with_info(&rule.owner);
+        Change::new(self.plan, &rule.plan, self.eval, &mut cx)
+            .triggers_of_event(TriggerTiming::Before, event)
+            .await?;
+        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
+        Ok(Some(all.len() - 1))
     }
 
     /// The rule of the referencing table, whose descriptor is held from now on.
@@ -148,23 +201,22 @@ impl Change<'_, '_> {
         rule: &Rule,
         key: &[Datum],
         set: Option<&[(usize, Compiled)]>,
-    ) -> Result<Vec<Replaced>> {
-        let Some(read) = referring(reference, key, &self.plan.catalog)? else { return Ok(vec![]) };
+    ) -> Result<(Vec<Replaced>, Vec<ChangedRow>)> {
+        let Some(read) = referring(reference, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
         keep_out_new(reference, key, self.cx)?;
         let call = CallContext::new(&rule.owner, &self.plan.catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
         change.sees_latest = true;
+        std::mem::swap(&mut change.held, &mut self.held);
         match set {
             None => change.delete(&TargetRows::Table(read)).await?,
             Some(set) => change.update(&TargetRows::Table(read), set, &[]).await?,
         }
         let Change { referenced, missing, after, held, .. } = change;
         self.missing.extend(missing);
-        let mut heard = Change::new(self.plan, &rule.plan, self.eval, self.cx);
-        (heard.after, heard.held) = (after, held);
-        heard.after_rows().await?;
-        Ok(referenced)
+        self.held = held;
+        Ok((referenced, after))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::modify::Change;
 use super::waiting_triggers::WaitingTrigger;
 use super::{ExecContext, MayEnd, deferred};
-use crate::catalog::{CatalogSnapshot, Column, Trigger};
+use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger};
 use crate::oid::derived::{row_array, row_type};
 use crate::pgcatalog::Names;
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
@@ -117,15 +117,21 @@ impl Change<'_, '_> {
             events.reverse();
         }
         for event in events {
-            for trigger in self.firing(timing, false, event) {
-                self.fire(&trigger, event, None, None).await?;
-            }
+            self.triggers_of_event(timing, event).await?;
+        }
+        Ok(())
+    }
+
+    /// The same for one event.
+    pub(super) async fn triggers_of_event(&mut self, timing: Timing, event: Event) -> Result<()> {
+        for trigger in self.firing(timing, false, event) {
+            self.fire(&trigger, event, None, None).await?;
         }
         Ok(())
     }
 
     /// What the statement may do to rows, whether it finds any or not.
-    fn statement_events(&self) -> Vec<Event> {
+    pub(super) fn statement_events(&self) -> Vec<Event> {
         match &self.modify.action {
             ModifyAction::Insert { on_conflict, .. } => match on_conflict.as_ref().map(|plan| &plan.action) {
                 Some(ConflictUpdate::Update { .. }) => vec![Event::Insert, Event::Update],
@@ -315,6 +321,10 @@ pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<b
         cx.cancel.check()?;
         let WaitingTrigger { plan, codec, event, old, new } = waiting;
         let catalog = cx.txn.catalog().shared().clone();
+        let is_there = |table: &TableDescriptor| table.triggers.iter().any(|now| now.oid == plan.trigger.oid);
+        if !catalog.table(codec.table.oid).is_some_and(is_there) {
+            continue;
+        }
         let variables = variables(&plan.trigger, &codec, &catalog, event, old.as_deref(), new.as_deref());
         run(&plan, variables, cx).await?;
         ran = true;

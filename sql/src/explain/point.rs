@@ -1,18 +1,18 @@
 //! The point path's plans as steps: a read of one table with LIMIT above it, and changes.
 
 use super::scan::{Shown, scan, width_of};
-use super::{Estimate, ExplainPlan, Node, ROW_COST, Relation};
+use super::{Estimate, ExplainPlan, Node, Options, ROW_COST, Relation};
 use crate::exec::ExecContext;
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, Query, RangeIndex};
 use crate::kernels::CallContext;
 use crate::plan::{
-    Indexes, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, TableRead, TargetRows, conjuncts_of,
-    reach,
+    Indexes, InsertRows, ModifyAction, ModifyPlan, Reached, RelationalPlan, SelectPlan, TableRead,
+    TargetRows, conjuncts_of, reach,
 };
 use crate::statistics::table_size;
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Result, SqlError, relational};
 
 pub(super) fn select(
     explain: &ExplainPlan,
@@ -79,7 +79,7 @@ pub(super) fn table(
     Ok(scan(&shown, catalog, cx.info))
 }
 
-pub(super) fn modify(
+pub(super) async fn modify(
     explain: &ExplainPlan,
     modify: &ModifyPlan,
     params: &[Datum],
@@ -95,14 +95,23 @@ pub(super) fn modify(
         None => explain.query.as_ref(),
     };
     let (title, child) = match &modify.action {
+        ModifyAction::Insert { rows: InsertRows::Relational(rows), .. } => {
+            ("Insert", planned(explain, rows, &params, cx).await?)
+        }
         ModifyAction::Insert { rows, .. } => ("Insert", source(rows)),
+        ModifyAction::Update { rows: TargetRows::Query(found), .. } => {
+            ("Update", planned(explain, &found.rows, &params, cx).await?)
+        }
+        ModifyAction::Delete { rows: TargetRows::Query(found) } => {
+            ("Delete", planned(explain, &found.rows, &params, cx).await?)
+        }
         ModifyAction::Update { rows: TargetRows::Table(read), .. } => {
             ("Update", table(explain, read, query, &params, cx)?)
         }
         ModifyAction::Delete { rows: TargetRows::Table(read) } => {
             ("Delete", table(explain, read, query, &params, cx)?)
         }
-        _ => return Err(SqlError::not_built("EXPLAIN of a change over several tables")),
+        _ => return Err(SqlError::not_built("EXPLAIN of MERGE")),
     };
     let target = &modify.codec.table;
     let mut node = Node::new("ModifyTable");
@@ -137,4 +146,15 @@ fn source(rows: &InsertRows) -> Node {
     let mut node = Node::new(kind);
     node.estimate = Estimate { startup: 0.0, total: ROW_COST * count, rows: count, width: 0 };
     node
+}
+
+/// The steps of a query that is a part of the statement; it does not run here.
+pub(super) async fn planned(
+    explain: &ExplainPlan,
+    query: &RelationalPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let options = Options { analyze: false, ..explain.options };
+    Ok(relational::explain(&explain.plan, query, params, &options, cx).await?.root)
 }

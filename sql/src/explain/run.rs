@@ -1,9 +1,10 @@
 //! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{Actual, ExplainPlan, Node, document, nested, point, text};
+use super::{Actual, ExplainPlan, Node, document, nested, output, point, text};
 use crate::exec::{self, ExecContext, Progress, RowSink};
 use crate::parse::ExplainFormat;
-use crate::plan::PlanKind;
+use crate::pgcatalog::query_expression;
+use crate::plan::{PartsPlan, PlanKind};
 use crate::relational;
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -58,8 +59,15 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
             execution = explained.execution;
             explained.root
         }
-        None => steps(explain, params, cx)?,
+        None => steps(explain, &explain.plan.kind, params, cx).await?,
     };
+    if options.verbose
+        && let Some(query) = explain.query.as_ref().or(relational.map(|plan| &plan.query))
+    {
+        output::add(&mut root, query, &|value| {
+            query_expression(&explain.plan.catalog, cx.info, query, value)
+        });
+    }
     if options.analyze && execution.is_none() {
         planning += begun.elapsed();
         execution = Some(measure(explain, &mut root, params, cx).await?);
@@ -78,20 +86,47 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     Ok(lines.into_iter().map(Datum::text).collect())
 }
 
-/// The steps of a plan that the relational path has no part in.
-fn steps(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<Node> {
-    match &explain.plan.kind {
+/// The steps of a plan that is measured as a whole.
+async fn steps(
+    explain: &ExplainPlan,
+    kind: &PlanKind,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    match kind {
         PlanKind::Select(select) => point::select(explain, select, params, cx),
         PlanKind::Nested(plan) => nested::nested(explain, plan, params, cx),
-        PlanKind::Modify(modify) => point::modify(explain, modify, params, cx),
+        PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
+        PlanKind::Relational(query) => point::planned(explain, query, params, cx).await,
+        PlanKind::Parts(plan) => Box::pin(parts(explain, plan, params, cx)).await,
+        PlanKind::Call(_) => Ok(Node::new("Result")),
         PlanKind::Denied(error) => Err(error.clone()),
-        PlanKind::Relational(_)
-        | PlanKind::Ddl(_)
-        | PlanKind::Explain(_)
-        | PlanKind::Parts(_)
-        | PlanKind::Call(_)
-        | PlanKind::Procedure(_) => Err(SqlError::not_built("EXPLAIN of a statement of this kind")),
+        PlanKind::Ddl(_) | PlanKind::Explain(_) | PlanKind::Procedure(_) => {
+            Err(SqlError::not_built("EXPLAIN of a statement of this kind"))
+        }
     }
+}
+
+/// A statement over its data-modifying CTEs.
+async fn parts(
+    explain: &ExplainPlan,
+    plan: &PartsPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let alone = ExplainPlan { plan: explain.plan.clone(), query: None, ..*explain };
+    let (mut root, mut ctes) = (Node::default(), vec![]);
+    for part in &plan.parts {
+        let node = steps(&alone, &part.kind, params, cx).await?;
+        match part.index {
+            Some(index) => {
+                ctes.push(Node { role: "InitPlan", name: Some(format!("CTE {}", index + 1)), ..node })
+            }
+            None => root = node,
+        }
+    }
+    root.children.splice(0..0, ctes);
+    Ok(root)
 }
 
 /// Runs a plan of the point path; its steps hand every row straight on, so they share their figures.

@@ -53,7 +53,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     }
     let info = SessionInfo::of_absent_owner(&catalog, table.owner);
     if record.rows == 0 {
-        let rows = match node.statistics.of(record.table) {
+        let rows = match node.statistics.of(&codec.table) {
             Some(known) => known.rows,
             None => node.statistics.guess(&node.db.view(node.db.snapshot_ts()), &codec.span())?,
         };

@@ -3,13 +3,11 @@
 
 use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
-use crate::catalog::{CatalogSnapshot, Change, Descriptor};
+use crate::catalog::{Change, Descriptor};
+use crate::table::storage_of;
 use crate::{Oid, Result, txn_error};
 use std::sync::Arc;
 use txn::{Transaction, TxnOptions};
-
-/// How the schemas of sessions are called.
-pub(crate) const PREFIX: &str = "pg_temp_";
 
 impl SqlNode {
     /// Drops a session's schema with everything in it.
@@ -18,9 +16,9 @@ impl SqlNode {
         let mut txn = self.db.begin(TxnOptions::default());
         txn.start_statement();
         let mut changes = vec![];
-        let inside = catalog.relations_in(schema).chain(catalog.types_in(schema));
-        for object in inside.chain(catalog.functions_in(schema)).chain(catalog.get(schema)) {
-            remove(&mut txn, &catalog, object)?;
+        let inside = catalog.objects().filter(|object| object.schema() == Some(schema));
+        for object in inside.chain(catalog.get(schema)) {
+            remove(&mut txn, object)?;
             if let Descriptor::Sequence(sequence) = &**object {
                 self.sequences.forget(sequence);
             }
@@ -33,7 +31,7 @@ impl SqlNode {
     pub(super) async fn drop_leftovers(&self) -> Result<()> {
         for catalog in self.catalog.all() {
             let left: Vec<Oid> =
-                catalog.schemas().filter(|(name, _)| name.starts_with(PREFIX)).map(|(_, oid)| oid).collect();
+                catalog.schemas().map(|(_, oid)| oid).filter(|oid| catalog.is_temporary(*oid)).collect();
             for schema in left {
                 self.drop_temporary(catalog.database, schema).await?;
             }
@@ -42,10 +40,10 @@ impl SqlNode {
     }
 }
 
-fn remove(txn: &mut Transaction, catalog: &CatalogSnapshot, object: &Arc<Descriptor>) -> Result<()> {
+fn remove(txn: &mut Transaction, object: &Arc<Descriptor>) -> Result<()> {
     match &**object {
         Descriptor::Table(table) => {
-            let span = catalog.codec(table.oid)?.storage_span();
+            let span = storage_of(table);
             txn.put(abandoned_key(&span).into(), span.hi.into());
         }
         Descriptor::Sequence(sequence) => txn.delete(sequence_key(sequence).into()),

@@ -102,6 +102,7 @@ pub enum Definition {
         source: DataType,
         target: DataType,
         if_exists: bool,
+        cascade: bool,
     },
     CreateExtension(CreateExtension),
     CreateFunction(CreateFunction),

@@ -12,7 +12,9 @@ use crate::{Oid, Result};
 
 /// Rows of a table for `pg_class`; -1: never analyzed.
 pub(super) fn tuples(cx: &CatalogCx<'_>, table: Oid) -> f32 {
-    cx.statistics.and_then(|s| s.of(table)).map_or(-1.0, |statistics| statistics.rows as f32)
+    cx.statistics
+        .and_then(|s| s.of(cx.catalog.table(table)?))
+        .map_or(-1.0, |statistics| statistics.rows as f32)
 }
 
 /// Common values and bounds are contents: they show to who may read the column in every row.
@@ -28,7 +30,7 @@ pub(super) fn view(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = vec![];
     for descriptor in cx.catalog.objects() {
         let Descriptor::Table(table) = &**descriptor else { continue };
-        let Some(statistics) = cx.statistics.and_then(|s| s.of(table.oid)) else { continue };
+        let Some(statistics) = cx.statistics.and_then(|s| s.of(table)) else { continue };
         let schema = names.schema(table.schema).unwrap_or_default().to_owned();
         for column in table.live_columns().filter(|column| may_read(cx, table, column)) {
             if let Some(found) = statistics.columns.get(&column.number) {

@@ -11,6 +11,8 @@ use crate::oid::derived;
 use crate::types::Datum;
 use crate::{Oid, Result};
 
+pub(super) const PG_AUTHID: Oid = Oid(1260);
+pub(super) const PG_DATABASE: Oid = Oid(1262);
 pub(super) const PG_TYPE: Oid = Oid(1247);
 pub(super) const PG_PROC: Oid = Oid(1255);
 pub(super) const PG_CONSTRAINT: Oid = Oid(2606);
@@ -51,8 +53,6 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
 /// `pg_shdescription`: what roles and databases are, which belong to no database. PostgreSQL's own databases keep the
 /// comment that they came with until they get another one.
 pub(super) fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    const PG_AUTHID: Oid = Oid(1260);
-    const PG_DATABASE: Oid = Oid(1262);
     let row = |object: Oid, class: Oid, text: &String| vec![oid(object), oid(class), name(text)];
     let own = cx.all(|descriptor| match descriptor {
         Descriptor::Database(d) => d.comment.as_ref().map(|text| row(d.oid, PG_DATABASE, text)),

@@ -8,7 +8,7 @@ use crate::catalog::{
     CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn, IndexDescriptor,
     ReferentialAction, TableDescriptor, TypeDefinition,
 };
-use crate::quote::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::Registry;
 use crate::session::SessionInfo;
 use crate::words::Deferral;
@@ -182,7 +182,7 @@ pub(super) fn index(
         text += " NULLS NOT DISTINCT";
     }
     if !index.options.is_empty() {
-        let option = |(name, value): &(String, String)| format!("{name}={}", quote_literal(value));
+        let option = |(name, value): &(String, String)| format!("{name}={}", quote_standard(value));
         text += &format!(" WITH ({})", index.options.iter().map(option).collect::<Vec<_>>().join(", "));
     }
     if let Some(predicate) = &index.predicate {

@@ -3,7 +3,7 @@
 
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
-use super::comment::{PG_CONSTRAINT, PG_NAMESPACE, PG_PROC, PG_TYPE};
+use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use super::constraint::tables;
 use super::extension::PG_EXTENSION;
 use super::functions::bound_view;
@@ -19,11 +19,11 @@ use crate::oid::derived;
 use crate::privilege::need::relations_read;
 use crate::registry::{RangeRow, Registry};
 use crate::types::Datum;
-use crate::{Oid, Result, extension};
+use crate::{Oid, Result, extension, privilege};
 use std::collections::BTreeSet;
 
-const PG_ATTRDEF: Oid = Oid(2604);
-const PG_REWRITE: Oid = Oid(2618);
+pub(super) const PG_ATTRDEF: Oid = Oid(2604);
+pub(super) const PG_REWRITE: Oid = Oid(2618);
 
 /// An object: catalog, OID, column or 0.
 type Object = (Oid, Oid, i16);
@@ -112,10 +112,13 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// The types, collations and functions of the user that an object's definition names.
+/// The schema, and the types, collations and functions of the user that an object's definition names.
 fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
     let own = descriptor.oid();
     let mut rows = vec![];
+    if let Some(((class, object), schema)) = address(descriptor).zip(descriptor.schema()) {
+        rows.push(row((class, object, 0), (PG_NAMESPACE, schema, 0), 'n'));
+    }
     let mut needs = |of: Object, class: Oid, on: Oid, kind: char| {
         if on >= Oid::FIRST_USER {
             rows.push(row(of, (class, on, 0), kind));
@@ -165,8 +168,17 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
 }
 
 /// The catalogs in which extensions have objects of their own.
-const OF_EXTENSIONS: [&str; 7] =
-    ["pg_type", "pg_proc", "pg_am", "pg_operator", "pg_cast", "pg_opfamily", "pg_opclass"];
+const OF_EXTENSIONS: [&str; 9] = [
+    "pg_type",
+    "pg_proc",
+    "pg_am",
+    "pg_operator",
+    "pg_cast",
+    "pg_opfamily",
+    "pg_opclass",
+    "pg_ts_template",
+    "pg_ts_dict",
+];
 
 /// What an extension's rows describe belongs to it; an array type to its elements' type.
 fn members(extension: &ExtensionDescriptor) -> Vec<Row> {
@@ -232,4 +244,46 @@ pub(super) fn rules(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]
     };
     Ok(with_rules(cx).iter().map(rule).collect())
+}
+
+/// Catalog and OID of an object that has an owner.
+fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
+    let class = match descriptor {
+        Descriptor::Table(_) | Descriptor::View(_) | Descriptor::Sequence(_) => PG_CLASS,
+        Descriptor::Composite(ty) => return Some((PG_TYPE, derived::row_type(ty.oid))),
+        Descriptor::Type(_) => PG_TYPE,
+        Descriptor::Function(_) => PG_PROC,
+        Descriptor::Collation(_) => PG_COLLATION,
+        Descriptor::Schema(_) => PG_NAMESPACE,
+        Descriptor::Extension(_) => PG_EXTENSION,
+        Descriptor::Database(_) => PG_DATABASE,
+        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => return None,
+    };
+    Some((class, descriptor.oid()))
+}
+
+/// `pg_shdepend`: the roles that own databases and the objects of this one, or stand in their privilege lists.
+pub(super) fn on_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let mut rows = vec![];
+    for descriptor in cx.all(Some) {
+        let (Some((class, object)), Some(owned)) = (address(descriptor), privilege::Object::of(descriptor))
+        else {
+            continue;
+        };
+        let listed = owned.acl.into_iter().flatten().flat_map(|item| [item.grantee, item.grantor]);
+        let roles = BTreeSet::from_iter(listed.chain([owned.owner]).filter(|role| *role >= Oid::FIRST_USER));
+        rows.extend(roles.into_iter().map(|role| {
+            let kind = letter(if role == owned.owner { 'o' } else { 'a' });
+            vec![
+                oid(descriptor.database()),
+                oid(class),
+                oid(object),
+                Datum::Int4(0),
+                oid(PG_AUTHID),
+                oid(role),
+                kind,
+            ]
+        }));
+    }
+    Ok(rows)
 }

@@ -19,7 +19,7 @@ use crate::ir::{
     BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, GivenSlot, Query,
     ROW_COLLATION_KEY, RangeColumn, RangeEntry, RangeKind, RowCompareOp, SessionValue, Subscript,
 };
-use crate::quote::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::{OperatorKind, Registry};
 use crate::session::SessionInfo;
 use crate::types::format::OutputFormat;
@@ -464,6 +464,22 @@ impl<'a> Printer<'a> {
             }
             return;
         }
+        if let Some(value) = args.first().filter(|_| operator >= Oid::FIRST_USER) {
+            return self.cast(expr, CastKind::Function(function), value, true, true);
+        }
+        if let Some((array, before)) = args.split_last()
+            && self
+                .names
+                .catalog
+                .function(function)
+                .is_some_and(|own| own.variadic && own.args.len() == args.len())
+        {
+            self.out.push_str(&format!("{}(", self.function_name(function)));
+            self.list(before, true);
+            self.out.push_str(if before.is_empty() { "VARIADIC " } else { ", VARIADIC " });
+            self.expr(array, true);
+            return self.out.push(')');
+        }
         // The collation behind a text is told by the text.
         let plain = without_collation(function);
         let args = if plain == function { args } else { &args[..1] };
@@ -500,7 +516,7 @@ impl<'a> Printer<'a> {
             ExprKind::Const(value @ Datum::Text(text)) if expr.ty.oid == Oid::REGCLASS => {
                 let named = text.parse().ok().and_then(|oid| self.names.relation_shown(Oid(oid)));
                 match named {
-                    Some(name) => self.out.push_str(&quote_literal(&name)),
+                    Some(name) => self.out.push_str(&quote_standard(&name)),
                     None => self.constant(value, arg.ty, false),
                 }
             }
@@ -531,9 +547,9 @@ impl<'a> Printer<'a> {
         let bare = is_bare(ty.oid, &text);
         match ty.oid {
             Oid::BOOL => return self.text(if text == "t" { "true" } else { "false" }),
-            Oid::UNKNOWN => return self.out.push_str(&quote_literal(&text)),
+            Oid::UNKNOWN => return self.out.push_str(&quote_standard(&text)),
             _ if bare => self.text(&text),
-            _ => self.out.push_str(&quote_literal(&text)),
+            _ => self.out.push_str(&quote_standard(&text)),
         }
         if typed && (!bare || (ty.oid == Oid::NUMERIC && ty.typmod >= 0)) {
             self.out.push_str(&format!("::{shown}"));

@@ -48,7 +48,7 @@ pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
             ("version", name(known.version)),
             ("installed", flag(installed)),
             ("superuser", flag(true)),
-            ("trusted", flag(true)),
+            ("trusted", flag(known.is_trusted())),
             ("relocatable", flag(!is_own)),
             ("schema", optional(is_own.then_some("pg_catalog"))),
         ];

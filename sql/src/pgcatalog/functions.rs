@@ -11,6 +11,7 @@
 mod acl;
 mod backend;
 mod definitions;
+mod identify;
 mod job;
 mod objects;
 mod privileges;

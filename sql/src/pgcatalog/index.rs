@@ -51,6 +51,11 @@ pub(crate) struct OperatorFamily {
 }
 
 impl OperatorFamily {
+    /// Its operators are not listed.
+    pub(crate) fn is_of_btree_gist(&self) -> bool {
+        crate::extension::bringing(self.oid).is_some_and(|known| known.name == "btree_gist")
+    }
+
     pub(crate) fn has(&self, operator: Oid) -> bool {
         let is_it = |row: &Row| matches!(row[6], Datum::Oid(own) if own == operator);
         builtin::rows_of("pg_amop", 1, self.oid).iter().any(is_it)

@@ -6,7 +6,7 @@ use super::index::operator_class;
 use super::value::{count, flag, int2vector, letter, named, oid, oidvector};
 use super::{CatalogCx, Names, Row, VirtualTable};
 use crate::catalog::{Column, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
-use crate::quote::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_standard};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
@@ -102,7 +102,7 @@ fn literal(column: &Column, value: &str) -> String {
     match column.ty.oid {
         Oid::BOOL => if value == "t" { "true" } else { "false" }.to_owned(),
         ty if is_bare(ty, value) => value.to_owned(),
-        _ => quote_literal(value),
+        _ => quote_standard(value),
     }
 }
 

@@ -77,11 +77,12 @@ impl<'a> Printer<'a> {
 
     /// The names of the ranges in the text: one that is taken, here or around, gets a number.
     fn range_names(&self, query: &Query) -> Vec<String> {
-        let around = self.scopes.iter().filter_map(|scope| match scope {
-            Scope::Query(_, names) => Some(names),
-            Scope::Table(..) | Scope::Value => None,
+        let around = self.scopes.iter().flat_map(|scope| match scope {
+            Scope::Query(_, names) => &names[..],
+            Scope::Table(table, _) => std::slice::from_ref(&table.name),
+            Scope::Value => &[],
         });
-        let around: Vec<&String> = around.flatten().collect();
+        let around: Vec<&String> = around.collect();
         let mut names: Vec<String> = vec![];
         for range in &query.ranges {
             let taken = |name: &String| !name.is_empty() && (around.contains(&name) || names.contains(name));
@@ -120,6 +121,8 @@ impl<'a> Printer<'a> {
         match self.scopes.get(level) {
             Some(Scope::Value) => "VALUE".to_owned(),
             Some(Scope::Table(table, prefix)) => {
+                // In a subquery the name alone could mean one of its own columns.
+                let prefix = prefix.or((self.scopes.len() > 1).then_some(&table.name[..]));
                 let Some(found) = table.column(column.column) else {
                     return match prefix {
                         Some(prefix) if column.column == 0 => format!("{}.*", quote_identifier(prefix)),
@@ -276,7 +279,7 @@ impl<'a> Printer<'a> {
                 _ => None,
             };
             let wanted = columns.and_then(|names| names.get(at)).unwrap_or(&target.name);
-            if own.as_ref() != Some(wanted) {
+            if own.as_ref() != Some(wanted) && !(wanted == "?column?" && self.scopes.len() > 1) {
                 let wanted = quote_identifier(wanted);
                 self.text(&format!(" AS {wanted}"));
             }

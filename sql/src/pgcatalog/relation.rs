@@ -262,6 +262,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             ..plain(t.oid, &t.name, t.schema)
         },
         Descriptor::Index(i) => Class {
+            persistence: if catalog.is_temporary(i.schema) { 't' } else { 'p' },
             owner: catalog.table(i.table).map_or(Oid::BOOTSTRAP_ROLE, |t| t.owner),
             method: i.method.oid(),
             options: options(&i.options),
@@ -290,6 +291,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             ..plain(t.oid, &t.name, t.schema)
         },
         Descriptor::View(v) => Class {
+            persistence: if catalog.is_temporary(v.schema) { 't' } else { 'p' },
             row_type: derived::row_type(v.oid),
             owner: v.owner,
             kind: 'v',

@@ -3,7 +3,7 @@
 use super::value::{count, flag, letter, letters, name, named, oid, oids, oidvector, texts};
 use super::{CatalogCx, Names, Row, builtin, definition, expression, privilege};
 use crate::catalog::{Descriptor, FunctionArg, FunctionDescriptor};
-use crate::quote::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::{ProcKind, Registry};
 use crate::session::settings::split_identifiers;
 use crate::types::{Datum, TypeRef};
@@ -236,8 +236,8 @@ fn setting((name, value): &(String, String)) -> String {
         _ => None,
     };
     let value = match names {
-        Some(names) => names.iter().map(|name| quote_literal(name)).collect::<Vec<_>>().join(", "),
-        None => quote_literal(value),
+        Some(names) => names.iter().map(|name| quote_standard(name)).collect::<Vec<_>>().join(", "),
+        None => quote_standard(value),
     };
     format!(" SET {} TO {value}\n", quote_identifier(name))
 }

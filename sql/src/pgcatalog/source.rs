@@ -105,6 +105,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_sequences", Source::Computed(sequence::view)),
     ("pg_settings", Source::Computed(settings::rows)),
     ("pg_shadow", Source::Computed(role::shadow)),
+    ("pg_shdepend", Source::Computed(depend::on_roles)),
     ("pg_shdescription", Source::Computed(comment::shared)),
     // Nobody shares memory with this process.
     ("pg_shmem_allocations", Source::Empty),

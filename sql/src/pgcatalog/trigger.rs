@@ -7,7 +7,7 @@ use super::value::{count, flag, int2vector, letter, name, named, oid, optional};
 use super::{CatalogCx, Names, Row, VirtualTable, definition, routine};
 use crate::Result;
 use crate::catalog::{TableDescriptor, Trigger};
-use crate::quote::{quote_identifier, quote_literal};
+use crate::quote::{quote_identifier, quote_standard};
 use crate::types::Datum;
 use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
 
@@ -109,7 +109,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 /// `EXECUTE FUNCTION f('a')`.
 fn action(names: &Names<'_>, trigger: &Trigger) -> String {
     let function = names.catalog.function(trigger.function).map(|f| routine::shown(names, f));
-    let args: Vec<String> = trigger.args.iter().map(|arg| quote_literal(arg)).collect();
+    let args: Vec<String> = trigger.args.iter().map(|arg| quote_standard(arg)).collect();
     format!("EXECUTE FUNCTION {}({})", function.unwrap_or_default(), args.join(", "))
 }
 

@@ -1,11 +1,18 @@
 //! Which statements compute for long though they touch few rows: those with calls whose time their arguments do not bound.
 
+use crate::extension;
 use crate::ir::{Bound, Expr, ExprKind, Query};
 use crate::registry::Registry;
 
-/// `prosrc` of such functions, or how it begins: hashes of passwords, regular expressions, texts and arrays of any length,
+/// `prosrc` of such functions, or how it begins: hashes of passwords, patterns, texts and arrays of any length,
 /// numbers of any precision.
-const LONG: [&str; 20] = [
+const LONG: [&str; 26] = [
+    "bytealike",
+    "byteanlike",
+    "texticlike",
+    "texticnlike",
+    "textlike",
+    "textnlike",
     "array_fill",
     "jsonb_path_",
     "lpad",
@@ -55,5 +62,7 @@ impl Effort {
 fn is_long(expr: &Expr) -> bool {
     let ExprKind::Call { function, .. } = &expr.kind else { return false };
     let source = Registry::get().proc(*function).map_or("", |row| row.src);
-    LONG.iter().any(|long| source.starts_with(long))
+    // Extensions have ciphers and distances of texts. Comparisons of citext stay cheap: they find rows by key.
+    let is_brought = extension::bringing(*function).is_some_and(|known| known.name != "citext");
+    is_brought || LONG.iter().any(|long| source.starts_with(long))
 }

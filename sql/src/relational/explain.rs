@@ -17,7 +17,8 @@ use super::unary::UnaryExec;
 use crate::Result;
 use crate::exec::ExecContext;
 use crate::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST, Shown, scan};
-use crate::plan::{Plan, RelationalPlan};
+use crate::ir::GivenSlot;
+use crate::plan::{Plan, PlanKind, RelationalPlan};
 use crate::types::Datum;
 use datafusion::common::JoinType;
 use datafusion::physical_plan::ExecutionPlan;
@@ -53,7 +54,16 @@ pub(crate) async fn explain(
     cx: &mut ExecContext<'_>,
 ) -> Result<Explained> {
     let begun = Instant::now();
-    let (env, mut locks) = super::run::environment(plan, params, GivenRows::default(), cx);
+    // Data-modifying CTEs have not run.
+    let mut given = GivenRows::default();
+    if let PlanKind::Parts(whole) = &plan.kind {
+        whole
+            .parts
+            .iter()
+            .filter_map(|part| part.index)
+            .for_each(|index| given.set(GivenSlot::With(index), vec![]));
+    }
+    let (env, mut locks) = super::run::environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.relational;
     let mut query = relational.query.clone();

@@ -52,7 +52,7 @@ pub(super) fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> 
         | Oid::UNKNOWN
         | Oid::BYTEA
         | Oid::UUID => return Ok(KeyClass::Native),
-        Oid::RECORD => return Ok(KeyClass::Encoded),
+        Oid::RECORD | Oid::ACLITEM | Oid::PG_NODE_TREE => return Ok(KeyClass::Encoded),
         Oid::JSON | Oid::XML => {
             return Err(SqlError::new(
                 SqlState::UNDEFINED_FUNCTION,

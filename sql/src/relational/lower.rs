@@ -10,6 +10,7 @@
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
 //! `FIRST_MADE`, and stands in the expression where the call stood.
 
+mod effects;
 mod effort;
 mod expr;
 mod fold;
@@ -253,12 +254,13 @@ impl Lowerer {
             Distinct::On(keys) => Some(keys.iter().map(&mut place).collect::<Result<_>>()?),
             Distinct::No | Distinct::All => None,
         };
+        let sorted: Vec<usize> = order.iter().map(|(at, _)| *at).collect();
+        let outputs = self.outputs(&query, &mut exprs, &visible, &sorted)?;
         let requery = marked.as_ref().map(|marked| self.requery(marked, &exprs));
         rel = self.subqueries(rel, &mut exprs)?;
         rel = self.set_calls(rel, &mut exprs)?;
-        let columns: Vec<PlanColumn> =
-            exprs.iter().map(|e| PlanColumn { name: self.name("o"), ty: e.ty }).collect();
-        let mut builder = self.project(rel, &exprs, &columns)?;
+        let columns = &outputs.before;
+        let mut builder = self.project(rel, &exprs, columns)?;
         if matches!(query.distinct, Distinct::All) {
             // What is sorted by belongs to the output, or is a key of what does: it makes no further rows.
             let sorted = order.iter().map(|(at, _)| at).filter(|at| !visible.contains(at));
@@ -294,12 +296,7 @@ impl Lowerer {
         }
         let keys: Vec<&PlanColumn> = order.iter().map(|(at, _)| &columns[*at]).collect();
         builder = self.limit(builder, &query, &keys)?;
-        let columns: Vec<PlanColumn> = visible.iter().map(|i| columns[*i].clone()).collect();
-        let plan = builder
-            .project(columns.iter().map(|c| column(&c.name)))
-            .and_then(LogicalPlanBuilder::build)
-            .map_err(from_df)?;
-        Ok(Lowered { plan, columns })
+        self.finish_outputs(builder, outputs)
     }
 
     /// A projection to `exprs` alone, under the names of `columns`.

@@ -54,6 +54,8 @@ pub(super) struct SubPlan {
     /// Its own environment: the parameters of the query around it, then the outer values.
     pub(super) env: Arc<QueryEnv>,
     pub(super) columns: Vec<PlanColumn>,
+    /// It runs for each outer row, also for one with the values of another.
+    pub(super) has_effects: bool,
 }
 
 impl SubPlan {
@@ -97,6 +99,10 @@ impl Runner {
     pub(super) async fn value(&mut self, outer: &[Datum], left: &[Datum]) -> Result<Datum> {
         // A subquery that never waits must still leave the thread to others now and then.
         tokio::task::coop::consume_budget().await;
+        if self.sub.has_effects && !outer.is_empty() {
+            self.memo.clear();
+            self.rows.clear();
+        }
         let mut key = vec![];
         outer.iter().for_each(|v| opaque::encode(v, &mut key));
         if let Kind::Quantified { .. } = &self.sub.kind {

@@ -41,21 +41,35 @@ impl Session {
     /// Waits for the others in a database to leave, after it has shown them out when `force` says so. 55006 when they stay.
     async fn empty_database(&mut self, name: &str, what: &str, force: bool) -> Result<()> {
         let Some(database) = self.node.catalog.database_named(name) else { return Ok(()) };
+        let in_use = |detail: String| {
+            SqlError::new(
+                SqlState::OBJECT_IN_USE,
+                format!("{what} \"{name}\" is being accessed by other users"),
+            )
+            .with_detail(detail)
+        };
+        let prepared = self.node.prepared.clone();
+        let refuse_prepared =
+            || match prepared.list().iter().filter(|prepared| prepared.database == database).count() {
+                0 => Ok(()),
+                1 => Err(in_use("There is 1 prepared transaction using the database.".to_owned())),
+                n => Err(in_use(format!("There are {n} prepared transactions using the database."))),
+            };
+        refuse_prepared()?;
         if force && database != self.info.database {
             self.show_out(database, name)?;
         }
         for _ in 0..LOOKS {
             if self.entry.sessions.others_in(database, &self.entry.handle) == 0 {
-                return Ok(());
+                return refuse_prepared();
             }
             self.entry.handle.or_interrupt(pin!(tokio::time::sleep(PAUSE))).await?;
         }
-        let message = format!("{what} \"{name}\" is being accessed by other users");
         let detail = match self.entry.sessions.others_in(database, &self.entry.handle) {
             1 => "There is 1 other session using the database.".to_owned(),
             n => format!("There are {n} other sessions using the database."),
         };
-        Err(SqlError::new(SqlState::OBJECT_IN_USE, message).with_detail(detail))
+        Err(in_use(detail))
     }
 
     /// Ends the sessions in a database. Who may not drop it ends nobody: DROP DATABASE itself says so.

@@ -87,17 +87,19 @@ impl Session {
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
         self.check_deferred().await?;
-        if let Some(handle) = &self.txn.handle
-            && self.info.temporary_schema(run::snapshot(handle)).is_some()
-        {
-            Box::pin(self.with_context(async |cx| crate::ddl::at_commit(cx).await)).await?;
-        }
         for name in self.portals.holding() {
             let mut portal = self.portals.take(&name)?;
             if let PortalState::Cursor(cursor) = &mut portal.state {
                 Box::pin(self.with_context(async |cx| cursor.fill(cx, usize::MAX).await)).await?;
             }
             self.portals.put(&name, portal);
+            // Its functions may have written rows.
+            self.check_deferred().await?;
+        }
+        if let Some(handle) = &self.txn.handle
+            && self.info.temporary_schema(run::snapshot(handle)).is_some()
+        {
+            Box::pin(self.with_context(async |cx| crate::ddl::at_commit(cx).await)).await?;
         }
         let announcements = self.announcements();
         let then = || {

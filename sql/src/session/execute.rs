@@ -366,7 +366,7 @@ impl Session {
         Ok(())
     }
 
-    /// What a cursor needs to read on.
+    /// Lends the transaction to cursors, COPY and deferred checks, and does what their functions ask of the session.
     pub(super) async fn with_context<T>(
         &mut self,
         work: impl AsyncFnOnce(&mut ExecContext<'_>) -> Result<T>,
@@ -383,7 +383,9 @@ impl Session {
             notices: &mut self.notices,
             depth: 0,
         };
-        session.or_interrupt(pin!(work(&mut cx))).await?
+        let done = session.or_interrupt(pin!(work(&mut cx))).await??;
+        info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
+        Ok(done)
     }
 }
 

@@ -98,6 +98,10 @@ impl Session {
         let value = |(literal, ty): (&Literal, &crate::Oid)| match literal {
             Literal::Int4(value) => Some(Datum::Int4(*value)),
             Literal::Int8(value) => Some(Datum::Int8(*value)),
+            // What a number without a unit counts, only the interval's fields tell.
+            Literal::Text(text) if *ty == crate::Oid::INTERVAL && !text.ends_with(char::is_alphabetic) => {
+                None
+            }
             Literal::Numeric(text) | Literal::Text(text) => run::input(*ty, text, &info).ok(),
         };
         literals.iter().zip(&prepared.params).map(value).collect()

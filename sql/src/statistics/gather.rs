@@ -33,7 +33,7 @@ pub async fn analyze(
         statistics(&codec, rows, &sample)
     });
     let statistics = work.await.map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))??;
-    node.statistics.put(&node.db, table, statistics).await
+    node.statistics.put(&node.db, &catalog.codec(table)?.table, statistics).await
 }
 
 /// Counts the rows and keeps up to `SAMPLE` of them, each row with the same chance, in their order.

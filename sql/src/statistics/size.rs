@@ -32,7 +32,7 @@ const DISTINCT: f64 = 200.0;
 
 /// The rows of a whole table, one at least.
 pub(crate) fn rows_of(store: &StatisticsStore, view: &ReadView, codec: &TableCodec) -> Result<f64> {
-    let rows = match store.of(codec.table.oid) {
+    let rows = match store.of(&codec.table) {
         Some(statistics) => statistics.rows,
         None => store.guess(view, &codec.span())?,
     };
@@ -47,7 +47,7 @@ pub(crate) fn rows_passing(
     conditions: &[Expr],
     eval: &EvalContext<'_>,
 ) -> Result<f64> {
-    let (rows, statistics) = (rows_of(store, view, codec)?, store.of(codec.table.oid));
+    let (rows, statistics) = (rows_of(store, view, codec)?, store.of(&codec.table));
     let share: f64 = conditions.iter().map(|e| share(e, statistics.as_deref(), rows, eval)).product();
     Ok((rows * share).max(1.0))
 }
@@ -62,7 +62,7 @@ pub(crate) fn table_size(
     eval: &EvalContext<'_>,
 ) -> Result<TableSize> {
     let table = &read.codec.table;
-    let statistics = store.of(table.oid);
+    let statistics = store.of(table);
     let rows = rows_of(store, view, &read.codec)?;
     let passing = match read.access {
         Access::Key(_) => 1.0,

@@ -1,8 +1,10 @@
-//! Statistics as rows: key `table prefix (sid 5, index 0) · table oid u32`, value a format byte 1 and JSON
-//! of `TableStatistics`. A table without them gets a guess from the bytes that it takes.
+//! Statistics as rows: key `table prefix (sid 5, index 0) · table oid u32 · database oid u32`, value a format byte 1
+//! and JSON of `TableStatistics`. Copies of a database share their OIDs; a key without its database is older than any copy.
+//! A table without them gets a guess from the bytes that it takes.
 
 use super::TableStatistics;
 use super::tries::Tries;
+use crate::catalog::TableDescriptor;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -21,7 +23,8 @@ const GUESS_LASTS: Duration = Duration::from_secs(5);
 /// Bytes of a row in files, keys and compression considered.
 const GUESSED_ROW: f64 = 60.0;
 
-type Tables = FxHashMap<Oid, Arc<TableStatistics>>;
+/// By table and database.
+type Tables = FxHashMap<(Oid, Oid), Arc<TableStatistics>>;
 
 /// The statistics of all tables, in memory. One a node.
 #[derive(Default)]
@@ -41,26 +44,37 @@ impl StatisticsStore {
         let mut block = KvBlock::default();
         while scan.next_block(256, 1 << 20, &mut block).await.map_err(txn_error)? {
             for (key, value) in block.iter() {
-                let table = KeyReader::new(&key[prefix.len()..]).read_u32(ColumnOrder::KEY)?;
-                tables.insert(Oid(table.unwrap_or_default()), Arc::new(decode(value)?));
+                let mut key = KeyReader::new(&key[prefix.len()..]);
+                let table = key.read_u32(ColumnOrder::KEY)?;
+                let database = if key.rest().is_empty() { None } else { key.read_u32(ColumnOrder::KEY)? };
+                tables.insert(
+                    (table.map_or(Oid::NONE, Oid), database.map_or(Oid::NONE, Oid)),
+                    Arc::new(decode(value)?),
+                );
             }
         }
         Ok(StatisticsStore { tables: ArcSwap::from_pointee(tables), ..StatisticsStore::default() })
     }
 
-    pub fn of(&self, table: Oid) -> Option<Arc<TableStatistics>> {
-        self.tables.load().get(&table).cloned()
+    pub fn of(&self, table: &TableDescriptor) -> Option<Arc<TableStatistics>> {
+        let tables = self.tables.load();
+        [table.database, Oid::NONE]
+            .into_iter()
+            .find_map(|database| tables.get(&(table.oid, database)))
+            .cloned()
     }
 
     /// Makes statistics durable and known to the planner.
     pub async fn put(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,
-        table: Oid,
+        table: &TableDescriptor,
         statistics: TableStatistics,
     ) -> Result<()> {
         let mut key = KeyWriter::table(STATISTICS, 0);
-        key.push_u32(table.0, ColumnOrder::KEY);
+        key.push_u32(table.oid.0, ColumnOrder::KEY);
+        key.push_u32(table.database.0, ColumnOrder::KEY);
+        let table = (table.oid, table.database);
         let mut value = vec![FORMAT];
         serde_json::to_writer(&mut value, &statistics)
             .map_err(|e| SqlError::internal(format!("statistics: {e}")))?;

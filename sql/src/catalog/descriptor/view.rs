@@ -37,7 +37,7 @@ pub struct StoredQuery {
     pub text: String,
     #[serde(default)]
     pub relations: Vec<StoredRelation>,
-    /// User-defined types as (name as written, OID).
+    /// User-defined types, collations and casts as (name as written, OID).
     #[serde(default)]
     pub types: Vec<(String, Oid)>,
     /// Functions of the user, each by the place in the text where it is called.

@@ -57,6 +57,14 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
             }
             found.or_else(|| otherwise.as_mut().and_then(|value| take(value, conditions)))
         }
+        ExprKind::Coalesce(items) => items.iter_mut().find_map(|item| {
+            let found = take(item, conditions);
+            if found.is_none() {
+                let is_null = ExprKind::IsNull { arg: Box::new(item.clone()), negated: false };
+                ask(&Expr::new(is_null, TypeRef::of(Oid::BOOL)), BoolTest::True, conditions);
+            }
+            found
+        }),
         ExprKind::And(items) => in_turn(items, BoolTest::NotFalse, conditions),
         ExprKind::Or(items) => in_turn(items, BoolTest::NotTrue, conditions),
         _ => {

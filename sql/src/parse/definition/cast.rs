@@ -55,8 +55,7 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     }
     let if_exists = c.take(&["if", "exists"]);
     let (source, target) = types(c)?;
-    c.cascade();
-    Ok(Some(Definition::DropCast { source, target, if_exists }))
+    Ok(Some(Definition::DropCast { source, target, if_exists, cascade: c.cascade() }))
 }
 
 /// `(source AS target)`.

@@ -1,11 +1,13 @@
 //! Definitions of objects as SQL text.
 
+use super::objects::part_of;
 use super::{int4, is_true, names, null, oid, text};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{Descriptor, ViewDescriptor};
 use crate::ir::Query;
 use crate::kernels::{CallContext, ScalarFn};
 use crate::pgcatalog::definition::virtual_table_by_oid;
+use crate::pgcatalog::depend::PG_REWRITE;
 use crate::pgcatalog::expression::{self, Style};
 use crate::pgcatalog::value::optional;
 use crate::pgcatalog::{Names, builtin, deparse, partition, policy, query, routine, trigger};
@@ -32,8 +34,8 @@ pub(super) const TABLE: &[(&str, ScalarFn)] = &[
         Ok(optional(partition::condition_shown(&names(cx), oid(args, 0)?)))
     }),
     ("pg_get_partkeydef", |cx, args| Ok(optional(partition::key_shown(&names(cx), oid(args, 0)?)))),
-    ("pg_get_ruledef", null),
-    ("pg_get_ruledef_ext", null),
+    ("pg_get_ruledef", rule_definition),
+    ("pg_get_ruledef_ext", rule_definition),
     ("pg_get_serial_sequence", serial_sequence),
     ("pg_get_statisticsobjdef", |cx, args| {
         let shown = policy::statistics_definition(&names(cx), oid(args, 0)?);
@@ -178,6 +180,27 @@ pub(in crate::pgcatalog) fn view_definition(
         Ok(bound) => query::query(names, &bound, &columns, &view.query.relations, style) + ";",
         Err(_) => format!(" {};", view.query.text.trim().trim_end_matches(';')),
     }
+}
+
+/// The only rules are those that views are.
+fn rule_definition(cx: &CallContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let names = names(cx);
+    let view = part_of(cx.catalog, PG_REWRITE, oid(args, 0)?).and_then(|(.., view)| {
+        match &**cx.catalog.get(view)? {
+            Descriptor::View(view) => Some(view.clone()),
+            Descriptor::Table(table) => table.as_view(),
+            _ => None,
+        }
+    });
+    let Some(view) = view else { return Ok(Datum::Null) };
+    let (style, name) = match args.get(1) {
+        Some(Datum::Bool(true)) => (Style::Pretty, names.relation_shown(view.oid)),
+        _ => (Style::Plain, names.relation_qualified(view.oid)),
+    };
+    let query = view_definition(&names, &view, style);
+    Ok(optional(
+        name.map(|name| format!("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {name} DO INSTEAD {query}")),
+    ))
 }
 
 /// A view's query, bound where the view stands.

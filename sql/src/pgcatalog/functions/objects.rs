@@ -1,10 +1,15 @@
 //! Objects by catalog and OID as messages name them, and what can be done with relations.
 
 use super::{int4, names, oid, wrong};
-use crate::catalog::{Descriptor, TypeDefinition};
+use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::kernels::ScalarFn;
 use crate::oid::derived;
-use crate::pgcatalog::comment::{PG_CONSTRAINT, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
+use crate::pgcatalog::cast::PG_CAST;
+use crate::pgcatalog::collation::PG_COLLATION;
+use crate::pgcatalog::comment::{
+    PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE,
+};
+use crate::pgcatalog::depend::{PG_ATTRDEF, PG_REWRITE};
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::functions::bound_view;
 use crate::pgcatalog::index::of_access_method;
@@ -13,10 +18,6 @@ use crate::pgcatalog::{Names, Row, builtin, virtual_table_by_oid};
 use crate::types::{Datum, TypeLookup};
 use crate::{Oid, bind};
 
-const PG_AUTHID: Oid = Oid(1260);
-const PG_DATABASE: Oid = Oid(1262);
-const PG_ATTRDEF: Oid = Oid(2604);
-const PG_REWRITE: Oid = Oid(2618);
 const PG_POLICY: Oid = Oid(3256);
 
 /// Events of `pg_relation_is_updatable`: 1 shifted by PostgreSQL's number of the command.
@@ -29,6 +30,7 @@ pub(super) const TABLE: &[(&str, ScalarFn)] = &[
         let described = describe(&names(cx), oid(args, 0)?, oid(args, 1)?, int4(args, 2)?);
         Ok(described.map_or(Datum::Null, Datum::text))
     }),
+    ("pg_identify_object", super::identify::identify_object),
     ("pg_relation_is_updatable", |cx, args| Ok(Datum::Int4(updatable(&names(cx), oid(args, 0)?)))),
     ("pg_column_is_updatable", |cx, args| {
         let Some(Datum::Int2(column)) = args.get(1) else { return Err(wrong("smallint")) };
@@ -59,16 +61,51 @@ pub(super) const TABLE: &[(&str, ScalarFn)] = &[
     }),
 ];
 
+/// What has no descriptor of its own: its kind, its name, and the relation or domain that it belongs to.
+pub(super) fn part_of(
+    catalog: &CatalogSnapshot,
+    class: Oid,
+    object: Oid,
+) -> Option<(&'static str, &str, Oid)> {
+    catalog.objects().find_map(|descriptor| {
+        let whole = descriptor.oid();
+        let (what, name) = match (class, &**descriptor) {
+            (PG_REWRITE, _) if derived::member(whole, 0) == object => {
+                return Some(("rule", "_RETURN", whole));
+            }
+            (PG_CONSTRAINT, Descriptor::Index(index))
+                if index.constraint == object && object != Oid::NONE =>
+            {
+                return Some(("constraint", &index.name, index.table));
+            }
+            (PG_CONSTRAINT, Descriptor::Table(table)) => {
+                let checks = table.checks.iter().map(|check| (check.oid, &check.name));
+                let keys = table.foreign_keys.iter().map(|key| (key.oid, &key.name));
+                ("constraint", checks.chain(keys).find(|(oid, _)| *oid == object)?.1)
+            }
+            (PG_CONSTRAINT, _) => {
+                ("constraint", &catalog.domain(whole)?.checks.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_TRIGGER, Descriptor::Table(table)) => {
+                ("trigger", &table.triggers.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_POLICY, Descriptor::Table(table)) => {
+                ("policy", &table.row_security.policies.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_ATTRDEF, Descriptor::Table(table)) => (
+                "default value",
+                &table.live_columns().find(|it| derived::member(whole, it.number as u32) == object)?.name,
+            ),
+            _ => return None,
+        };
+        Some((what, &name[..], whole))
+    })
+}
+
 /// An object as messages name it; `None`: there is none.
-fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) -> Option<String> {
+pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) -> Option<String> {
     let catalog = names.catalog;
     let named = |what: &str, name: &str| Some(format!("{what} {name}"));
-    let tables = || {
-        catalog.objects().filter_map(|d| if let Descriptor::Table(table) = &**d { Some(table) } else { None })
-    };
-    let on = |what: &str, name: &str, relation: Oid| {
-        Some(format!("{what} {name} on {}", self::relation(names, relation)?))
-    };
     match class {
         PG_CLASS if part != 0 => column(names, object, i16::try_from(part).ok()?),
         PG_CLASS => relation(names, object),
@@ -79,51 +116,29 @@ fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) -> Option<Str
         }
         PG_PROC => Some(format!("function {}", names.reg_output(Oid::REGPROCEDURE, object)?)),
         PG_NAMESPACE => named("schema", names.schema(object)?),
+        PG_COLLATION => named("collation", &names.collation_shown(object)?),
+        PG_CAST if object >= Oid::FIRST_USER => {
+            let cast = catalog.casts().iter().find(|cast| cast.oid == object)?;
+            Some(format!("cast from {} to {}", names.type_shown(cast.source), names.type_shown(cast.target)))
+        }
         PG_AUTHID => named("role", names.role(object)?),
         PG_DATABASE | PG_EXTENSION => {
             let what = if class == PG_DATABASE { "database" } else { "extension" };
             named(what, catalog.get(object)?.name())
         }
-        PG_TRIGGER => tables().find_map(|table| {
-            let trigger = table.triggers.iter().find(|trigger| trigger.oid == object)?;
-            on("trigger", &trigger.name, table.oid)
-        }),
-        PG_POLICY => tables().find_map(|table| {
-            let policy = table.row_security.policies.iter().find(|policy| policy.oid == object)?;
-            on("policy", &policy.name, table.oid)
-        }),
-        PG_CONSTRAINT => {
-            let of_table = tables().find_map(|table| {
-                let checks = table.checks.iter().map(|check| (check.oid, &check.name));
-                let keys = table.foreign_keys.iter().map(|key| (key.oid, &key.name));
-                let indexes = catalog.indexes_of(table.oid).map(|index| (index.constraint, &index.name));
-                let (_, name) = checks.chain(keys).chain(indexes).find(|(oid, _)| *oid == object)?;
-                on("constraint", name, table.oid)
-            });
-            of_table.or_else(|| {
-                catalog.objects().find_map(|descriptor| {
-                    let Descriptor::Type(ty) = &**descriptor else { return None };
-                    let TypeDefinition::Domain(domain) = &ty.definition else { return None };
-                    let check = domain.checks.iter().find(|check| check.oid == object)?;
-                    named("constraint", &check.name)
-                })
-            })
+        PG_ATTRDEF => {
+            let (_, name, table) = part_of(catalog, class, object)?;
+            Some(format!("default value for column {name} of {}", relation(names, table)?))
         }
-        PG_ATTRDEF => tables().find_map(|table| {
-            let own = |c: &&crate::catalog::Column| derived::member(table.oid, c.number as u32) == object;
-            let found = table.live_columns().find(own)?;
-            Some(format!("default value for {}", column(names, table.oid, found.number)?))
-        }),
-        PG_REWRITE => catalog.objects().find_map(|descriptor| {
-            let view = descriptor.oid();
-            (derived::member(view, 0) == object).then(|| on("rule", "_RETURN", view)).flatten()
-        }),
+        PG_TRIGGER | PG_POLICY | PG_CONSTRAINT | PG_REWRITE => match part_of(catalog, class, object)? {
+            (what, name, domain) if catalog.domain(domain).is_some() => named(what, name),
+            (what, name, whole) => Some(format!("{what} {name} on {}", relation(names, whole)?)),
+        },
         _ => {
             // What only PostgreSQL's own objects have: a name in the second column.
             let catalog = virtual_table_by_oid(class)?;
             let what = match catalog.name {
                 "pg_language" => "language",
-                "pg_collation" => "collation",
                 "pg_am" => "access method",
                 "pg_ts_config" => "text search configuration",
                 "pg_ts_dict" => "text search dictionary",

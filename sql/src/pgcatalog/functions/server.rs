@@ -6,7 +6,7 @@ use crate::kernels::{CallContext, ScalarFn};
 use crate::pgcatalog::comment;
 use crate::pgcatalog::definition::{virtual_table, virtual_table_by_oid};
 use crate::types::Datum;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: &[(&str, ScalarFn)] = &[
     ("PG_char_to_encoding", char_to_encoding),
@@ -15,6 +15,10 @@ pub(super) const TABLE: &[(&str, ScalarFn)] = &[
     ("oidvectortypes", oidvector_types),
     ("pg_client_encoding", |_, _| Ok(Datum::text("UTF8"))),
     ("pg_get_userbyid", user_by_id),
+    ("pg_is_wal_replay_paused", |_, _| {
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is not in progress")
+            .with_hint("Recovery control functions can only be executed during recovery."))
+    }),
     ("pg_is_in_recovery", |_, _| Ok(Datum::Bool(false))),
     ("pg_is_other_temp_schema", |cx, args| {
         let schema = oid(args, 0)?;

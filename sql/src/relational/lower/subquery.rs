@@ -88,7 +88,9 @@ impl Lowerer {
             Some(guard) => self.left_columns(rel, &[guard])?.pop().map(|guard| guard.column),
             None => None,
         };
-        let sub = Arc::new(SubPlan { kind, logical: lowered.plan, env, columns: lowered.columns });
+        let has_effects = self.query_has_effects(&query);
+        let sub =
+            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
         let name = self.name("q");
         let added = vec![PlanColumn { name: name.clone(), ty }];
         let reads = OuterColumns { columns: outer, left: left_count, guard };
@@ -180,7 +182,9 @@ impl Lowerer {
         let added: Vec<PlanColumn> =
             lowered.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
         let kind = Kind::Lateral { outer: outer_join };
-        let sub = Arc::new(SubPlan { kind, logical: lowered.plan, env, columns: lowered.columns });
+        let has_effects = self.query_has_effects(&query);
+        let sub =
+            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
         let reads = OuterColumns { columns: outer, left: 0, guard: None };
         let node = ApplyNode::new(left.plan, sub, reads, added.clone(), self.env.clone()).map_err(from_df)?;
         let mut scope = left.scope;

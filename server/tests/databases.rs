@@ -1,0 +1,72 @@
+//! What one session, role or database leaves behind does no harm to the others.
+
+use crate::support::{ask, connect, connect_to, one, options, start};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let broken = "create function inner_one(int) returns int immutable language sql as 'select 1';
+                  create function outer_one(int) returns int immutable language sql as 'select inner_one(1)';
+                  create temp table left_over (a int); create index on left_over (outer_one(a)); drop function inner_one";
+    ask(&connect(&server).await, broken).await.unwrap();
+    server.shutdown().await.unwrap();
+    let server = start(options(dir.path())).await;
+    assert_eq!(
+        one(&connect(&server).await, "select count(*) from pg_class where relname = 'left_over'").await,
+        "0"
+    );
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn definitions_that_would_break_or_change_others_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let first = "create type pg_temp.fleeting as enum ('a'); create type mood as enum ('a');
+                 create table diary (m mood); create policy own on diary using (m::text = 'a');
+                 create function spoken(mood) returns text language sql as 'select current_user::text';
+                 create collation caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+                 create role installer; grant create on database postgres to installer; grant create on schema public to installer";
+    ask(&client, first).await.unwrap();
+    for (statement, code) in [
+        ("create table lasting (a fleeting)", "0A000"),
+        ("create cast (mood as text) with function spoken", "0A000"),
+        ("select 'a' collate caseless = 'A'", "0A000"),
+        (
+            "set role installer; create extension pgcrypto;
+          create or replace function digest(text, text) returns bytea language sql as 'select null::bytea'",
+            "42501 must be owner",
+        ),
+    ] {
+        let refused = ask(&client, statement).await.unwrap_err();
+        assert!(refused.starts_with(code), "{statement}: {refused}");
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_keeps_its_statistics_and_its_prepared_transactions() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    ask(&client, "create table notes (line text)").await.unwrap();
+    ask(&client, "create database copy template postgres").await.unwrap();
+    let copy = connect_to(&server, "copy").await;
+    ask(&copy, "insert into notes values ('secret'), ('secret')").await.unwrap();
+    ask(&copy, "analyze notes").await.unwrap();
+    ask(&copy, "begin; delete from notes; prepare transaction 'open'").await.unwrap();
+    drop((client, copy));
+    server.shutdown().await.unwrap();
+
+    let server = start(options(dir.path())).await;
+    let (client, common) =
+        (connect(&server).await, "select most_common_vals from pg_stats where tablename = 'notes'");
+    assert_eq!(one(&connect_to(&server, "copy").await, common).await, "{secret}");
+    assert_eq!(ask(&client, common).await, Ok(vec![]));
+    assert!(ask(&client, "drop database copy with (force)").await.unwrap_err().starts_with("55006"));
+    drop(client);
+    server.shutdown().await.unwrap();
+}
