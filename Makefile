@@ -141,6 +141,7 @@ test-smoke:
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
 
 test-clients:
+	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
 
 bench: bench-pgbench bench-tpch
@@ -200,6 +201,7 @@ grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql
 	  $(CARGO) run --release --quiet -- ../tests/grammar/$$f.sql > ../tests/grammar/$$f.verdicts || exit 1; done
 
 drivers: build
+	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh
 
 kernel-diff: build

@@ -60,7 +60,7 @@ CREATE FUNCTION shop.sign() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.clerk
 CREATE TRIGGER sign BEFORE UPDATE ON shop.booking FOR EACH ROW WHEN (OLD.* IS DISTINCT FROM NEW.*) EXECUTE FUNCTION shop.sign();
 CREATE MATERIALIZED VIEW shop.takings AS SELECT sum(amount) FROM shop.prices(1, 2);
 CREATE UNIQUE INDEX ON shop.takings (sum);
-CREATE VIEW proof.functions AS SELECT shop.gross(sum, rate => 1) FROM shop.takings;
+CREATE VIEW proof.functions AS SELECT shop.gross(sum, 1) FROM shop.takings;
 
 -- Casts
 CREATE TYPE shop.size AS ENUM ('S', 'M', 'XL');
@@ -82,7 +82,8 @@ CREATE VIEW proof.aggregates AS SELECT shop.product(price), shop.list(clerk::tex
 CREATE COLLATION shop.german (PROVIDER = icu, LOCALE = 'de');
 CREATE COLLATION shop.bytes FROM "C";
 CREATE TABLE shop.word (word text COLLATE shop.german PRIMARY KEY);
-INSERT INTO shop.word VALUES ('apfel'), ('Äther'), ('Zug');
+-- In the order of their bytes, which is the order of a dump here.
+INSERT INTO shop.word VALUES ('Zug'), ('apfel'), ('Äther');
 CREATE VIEW proof.collations AS SELECT max(word) AS german, max(word COLLATE shop.bytes) AS bytes FROM shop.word;
 
 -- Range types
