@@ -47,8 +47,8 @@ const SHARED: Oid = Oid::NONE;
 /// The newest committed catalog of every database, in memory.
 pub struct CatalogStore {
     databases: ArcSwap<HashMap<Oid, Arc<CatalogSnapshot>>>,
-    /// Counts what was published: a session that knows this number has the newest catalog.
-    publications: AtomicU64,
+    /// The timestamp of what was published last, set after `databases`: a session that knows it has the newest catalog.
+    last_published: AtomicU64,
     published: Notify,
     /// Held over a commit and the publishing of its changes: a catalog has the changes of all commits up to its
     /// version. Readers only load the pointer.
@@ -78,7 +78,7 @@ impl CatalogStore {
         databases.values().try_for_each(|catalog| require_all(&*requirements, catalog.objects(), catalog))?;
         Ok(CatalogStore {
             databases: ArcSwap::from_pointee(databases),
-            publications: AtomicU64::new(0),
+            last_published: AtomicU64::new(view.ts().0),
             published: Notify::new(),
             committing: Mutex::new(()),
             history: History::new(view.ts()),
@@ -96,17 +96,18 @@ impl CatalogStore {
         self.history.as_of(&self.databases.load(), database, ts)
     }
 
-    pub fn publications(&self) -> u64 {
-        self.publications.load(Ordering::Acquire)
+    pub fn last_published(&self) -> u64 {
+        self.last_published.load(Ordering::Acquire)
     }
 
-    /// Waits until the catalog of a database is newer than `than`: definitions are published a moment
+    /// Waits until the catalog is newer than `than`: definitions are published a moment
     /// after the commit that made them, by the session that committed. `false`: nobody did.
-    pub async fn await_newer(&self, database: Oid, than: Ts) -> bool {
+    pub async fn await_newer(&self, than: Ts) -> bool {
         let newer = async {
             loop {
                 let published = self.published.notified();
-                if self.snapshot(database).is_none_or(|snapshot| snapshot.version > than) {
+                // Not the version of the snapshot: a session that goes on too early would keep its old one.
+                if self.last_published() > than.0 {
                     return;
                 }
                 published.await;
@@ -184,7 +185,7 @@ impl CatalogStore {
             snapshot.version = snapshot.version.max(ts);
         }
         self.databases.store(Arc::new(shared(all)));
-        self.publications.fetch_add(1, Ordering::Release);
+        self.last_published.fetch_max(ts.0, Ordering::Release);
         self.published.notify_waiters();
     }
 }

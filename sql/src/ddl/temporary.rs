@@ -92,15 +92,15 @@ pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
     for (table, what) in tables {
         match what {
             OnCommit::Drop => {
-                super::drop::with_dependents(&[dependency::Object::Whole(table)], true, cx).await?
+                Box::pin(super::drop::with_dependents(&[dependency::Object::Whole(table)], true, cx)).await?
             }
             _ => {
                 refuse_kept_children(table, cx)?;
                 let codec = super::rewrite::codec(cx, table)?;
                 // All rows are of this transaction: most often they are still with it.
                 cx.txn.open(cx.node).forget_writes(&codec.storage_span());
-                if !super::rewrite::is_empty(cx, &codec).await? {
-                    super::truncate::empty(cx, table, false).await?;
+                if !Box::pin(super::rewrite::is_empty(cx, &codec)).await? {
+                    Box::pin(super::truncate::empty(cx, table, false)).await?;
                 }
             }
         }

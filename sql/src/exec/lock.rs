@@ -146,7 +146,7 @@ async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Resul
     let newest = cx.txn.begin(cx.node).latest(&key).await.map_err(txn_error)?;
     if let LatestSource::Committed(changed) = newest.source {
         // After the wait for it the plan is checked as ever.
-        cx.node.catalog.await_newer(Oid(database), changed.prev()).await;
+        cx.node.catalog.await_newer(changed.prev()).await;
     }
     Ok(())
 }

@@ -253,7 +253,7 @@ impl Change<'_, '_> {
             }
             ModifyAction::Update { rows, set, sequences } => self.update(rows, set, sequences).await?,
             ModifyAction::Delete { rows } => self.delete(rows).await?,
-            ModifyAction::Merge { rows, steps } => self.merge(rows, steps).await?,
+            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await?,
             ModifyAction::Referential => return Err(SqlError::internal("an action without its statement")),
         }
         self.finish_returning().await?;
@@ -339,7 +339,7 @@ impl Change<'_, '_> {
 
     async fn end_bulk(&mut self) -> Result<()> {
         let Some(bulk) = self.bulk.take() else { return Ok(()) };
-        let taken = bulk.finish(self.modify, &self.plan.catalog, self.cx).await?;
+        let taken = Box::pin(bulk.finish(self.modify, &self.plan.catalog, self.cx)).await?;
         taken.map_or(Ok(()), |taken| Err(taken.error))
     }
 
@@ -383,7 +383,7 @@ impl Change<'_, '_> {
         if let Some(on_conflict) = on_conflict
             && let Some(existing) = self.find_conflict(&key, &values, on_conflict).await?
         {
-            return self.on_conflict(&values, existing, on_conflict).await;
+            return Box::pin(self.on_conflict(&values, existing, on_conflict)).await;
         }
         self.write_new(&key, &values).await?;
         self.check_references(None, &values).await?;

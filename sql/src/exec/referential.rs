@@ -60,7 +60,7 @@ impl Change<'_, '_> {
         push_tasks(&mut tasks, self.modify, std::mem::take(&mut self.referenced));
         let (mut rules, mut cascades) = (Rules::new(), vec![]);
         while let Some(task) = tasks.pop() {
-            self.act(&task, &mut rules, &mut tasks, &mut cascades).await?;
+            Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
         }
         for Cascade { plan, event, changed } in cascades {
             let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
@@ -69,7 +69,7 @@ impl Change<'_, '_> {
             heard.triggers_of_event(TriggerTiming::After, event).await?;
         }
         for missing in std::mem::take(&mut self.missing) {
-            foreign_key::settle(&missing, &self.eval, self.cx).await?;
+            Box::pin(foreign_key::settle(&missing, &self.eval, self.cx)).await?;
         }
         self.check_deferrable().await
     }

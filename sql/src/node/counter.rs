@@ -45,7 +45,7 @@ impl Counter {
             if let Some(value) = self.take() {
                 return Ok(value);
             }
-            let first = reserve(db, self.name, self.start, *size).await?;
+            let first = Box::pin(reserve(db, self.name, self.start, *size)).await?;
             self.block.store(Arc::new(Block { next: AtomicU64::new(first), end: first + *size }));
             *size = (*size * 2).min(LARGEST_BLOCK);
         }

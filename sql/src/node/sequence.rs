@@ -77,7 +77,8 @@ impl Sequences {
         let mut values = Vec::with_capacity(count);
         while values.len() < count {
             if cached.left == 0 {
-                let (next, left) = self.reserve(db, sequence, (count - values.len()) as i64).await?;
+                let (next, left) =
+                    Box::pin(self.reserve(db, sequence, (count - values.len()) as i64)).await?;
                 *cached = Cached { next, left, ..*cached };
             }
             values.push(cached.next);

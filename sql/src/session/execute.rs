@@ -311,7 +311,7 @@ impl Session {
             replans += 1;
             if !error.needs_new_plan()
                 || replans > MOST_REPLANS
-                || !self.node.catalog.await_newer(self.info.database, planned_at).await
+                || !self.node.catalog.await_newer(planned_at).await
             {
                 return Err(error);
             }

@@ -56,8 +56,8 @@ pub struct Session {
     pub(super) analysed: Analysed,
     pub(super) notices: Vec<Notice>,
     pub(super) info: Arc<SessionInfo>,
-    /// The newest committed catalog, through a handle that this session alone counts, and the number of
-    /// publications it is as new as.
+    /// The newest committed catalog, through a handle that this session alone counts, and the
+    /// publication it is as new as.
     catalog: (u64, Arc<CatalogSnapshot>),
     /// What `info` was made from: settings and catalog versions.
     info_key: (u64, storage::Ts, u32),
@@ -294,10 +294,10 @@ impl Session {
     }
 
     pub(super) fn newest_catalog(&mut self) -> Result<&Arc<CatalogSnapshot>> {
-        let publications = self.node.catalog.publications();
-        if self.catalog.0 != publications {
+        let last_published = self.node.catalog.last_published();
+        if self.catalog.0 != last_published {
             let newest = run::catalog(&self.node, self.info.database)?;
-            self.catalog = (publications, Arc::new(CatalogSnapshot::clone(&newest)));
+            self.catalog = (last_published, Arc::new(CatalogSnapshot::clone(&newest)));
         }
         Ok(&self.catalog.1)
     }

@@ -71,7 +71,7 @@ impl Session {
                 failed => return failed,
             }
             let seen = run::snapshot(handle).version;
-            self.node.catalog.await_newer(self.info.database, seen).await;
+            self.node.catalog.await_newer(seen).await;
             self.start_query()?;
         }
         Err(SqlError::schema_changed())
