@@ -68,7 +68,7 @@ pub(crate) use scope::system_column_type;
 pub(crate) use security::{bind_policy, is_subject, names_in_policy};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::shown_columns;
-pub(crate) use user_call::concrete_function;
+pub(crate) use user_call::{concrete_function, runs_statements};
 pub(crate) use volatility::{changes, may_change};
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};

@@ -160,6 +160,8 @@ impl Binder<'_> {
             [schema, name] => self.catalog.collation_in(self.schema_named(schema)?, name),
             _ => None,
         });
+        // A definition may have been written under another search path, or before its schema was renamed.
+        let found = found.or_else(|| self.catalog.only_collation(parts.last().filter(|_| self.is_kept())?));
         let found = found.ok_or_else(|| no_collation(&parts.join(".")))?;
         if found >= Oid::FIRST_USER {
             self.note_type(&noted, found);

@@ -55,11 +55,9 @@ impl Binder<'_> {
         if !is_value || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
             return Ok(None);
         }
-        // Other settings act when values are printed. A row of nulls is no null argument, though IS NULL holds for it.
+        // Other settings act when values are printed.
         let has_settings = function.settings.iter().any(|(name, _)| name != "search_path");
-        if (has_settings || function.strict && args.iter().any(|arg| self.is_row(arg)))
-            && self.clause != Clause::Default
-        {
+        if has_settings && !self.is_kept() && self.clause != Clause::Default {
             return Ok(None);
         }
         let Some(text) = query_of(function)? else { return Ok(None) };

@@ -279,7 +279,7 @@ pub(crate) fn concrete_function(
 }
 
 /// Whether a value takes more than computing an expression.
-pub(super) fn runs_statements(value: &Expr) -> bool {
+pub(crate) fn runs_statements(value: &Expr) -> bool {
     rewrite::any(value, &|e| match &e.kind {
         ExprKind::Subquery(_) => true,
         ExprKind::Call { function, .. } => function.runs_statements(),

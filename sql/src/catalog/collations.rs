@@ -23,6 +23,12 @@ impl CatalogSnapshot {
         [Oid::PG_CATALOG].iter().chain(path).find_map(|schema| self.collation_in(*schema, name))
     }
 
+    /// The user's collation of that name, if no second schema has one.
+    pub fn only_collation(&self, name: &str) -> Option<Oid> {
+        let mut named = self.collations.iter().filter(|((_, own), _)| own == name).map(|(_, oid)| *oid);
+        named.next().filter(|_| named.next().is_none())
+    }
+
     /// Schema and name.
     pub fn collation_name(&self, oid: Oid) -> Option<(Oid, &str)> {
         match self.user_collation(oid) {

@@ -151,6 +151,9 @@ fn check_condition(
     }
     match fault {
         Some(fault) => Err(fault),
+        None if query.targets.iter().any(|target| crate::bind::runs_statements(&target.expr)) => {
+            Err(SqlError::not_built("a function that runs statements in the condition of a trigger"))
+        }
         None => trigger_condition(table, query).map(|_| ()),
     }
 }

@@ -10,6 +10,7 @@ use super::deferred::Timing;
 use super::foreign_key::{self, Cause, Missing};
 use super::lock::lock_relation;
 use super::modify::Change;
+use super::trigger::Changed;
 use crate::catalog::ReferentialAction as Action;
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::Expr;
@@ -47,10 +48,8 @@ type Rules = HashMap<Oid, Rule>;
 struct Cascade {
     plan: Arc<ModifyPlan>,
     event: TriggerEvent,
-    changed: Vec<ChangedRow>,
+    changed: Vec<Changed>,
 }
-
-type ChangedRow = (TriggerEvent, Option<Vec<Datum>>, Option<Vec<Datum>>);
 
 impl Change<'_, '_> {
     /// Carries out the actions of the foreign keys that point at changed rows, then asks again for the
@@ -63,10 +62,13 @@ impl Change<'_, '_> {
             Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
         }
         for Cascade { plan, event, changed } in cascades {
+            let is_own = self.is_own_event(plan.codec.table.oid, event);
             let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
             heard.after = changed;
             heard.after_rows().await?;
-            heard.triggers_of_event(TriggerTiming::After, event).await?;
+            if !is_own {
+                heard.triggers_of_event(TriggerTiming::After, event).await?;
+            }
         }
         for missing in std::mem::take(&mut self.missing) {
             Box::pin(foreign_key::settle(&missing, &self.eval, self.cx)).await?;
@@ -128,6 +130,11 @@ impl Change<'_, '_> {
         }
     }
 
+    /// Whether this very statement runs a table's statement triggers for an event.
+    fn is_own_event(&self, table: Oid, event: TriggerEvent) -> bool {
+        table == self.modify.codec.table.oid && self.statement_events().contains(&event)
+    }
+
     /// The place of the cascade that an action belongs to; a new one runs its BEFORE triggers. `None`: it is part of this
     /// very statement, whose own rows its triggers of statements see too.
     async fn cascade(
@@ -138,19 +145,20 @@ impl Change<'_, '_> {
     ) -> Result<Option<usize>> {
         let table = rule.plan.codec.table.oid;
         let has_statement_triggers = rule.plan.triggers.iter().any(|plan| !plan.trigger.each_row);
-        if has_statement_triggers
-            && table == self.modify.codec.table.oid
-            && self.statement_events().contains(&event)
-        {
+        // Updated rows stay apart: `UPDATE OF` would go by the columns that the statement sets.
+        let is_own = self.is_own_event(table, event);
+        if has_statement_triggers && is_own && event == TriggerEvent::Delete {
             return Ok(None);
         }
         if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
             return Ok(Some(known));
         }
-        let mut cx = self.cx.with_info(&rule.owner);
-        Change::new(self.plan, &rule.plan, self.eval, &mut cx)
-            .triggers_of_event(TriggerTiming::Before, event)
-            .await?;
+        if !is_own {
+            let mut cx = self.cx.with_info(&rule.owner);
+            Change::new(self.plan, &rule.plan, self.eval, &mut cx)
+                .triggers_of_event(TriggerTiming::Before, event)
+                .await?;
+        }
         all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
         Ok(Some(all.len() - 1))
     }
@@ -201,7 +209,7 @@ impl Change<'_, '_> {
         rule: &Rule,
         key: &[Datum],
         set: Option<&[(usize, Compiled)]>,
-    ) -> Result<(Vec<Replaced>, Vec<ChangedRow>)> {
+    ) -> Result<(Vec<Replaced>, Vec<Changed>)> {
         let Some(read) = referring(reference, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
         keep_out_new(reference, key, self.cx)?;
         let call = CallContext::new(&rule.owner, &self.plan.catalog);
