@@ -5,8 +5,10 @@ use server::config::Options;
 
 /// The part for queries is a third of it.
 const MEMORY: &str = "128MiB";
-/// Their keys fit, with a third to spare; four times as many do not.
-const FITTING: u32 = 1_000_000;
+/// Their keys fit into half of that part: other tests in this process can make the node give up the rest.
+const FITTING: u32 = 200_000;
+/// Their keys do not fit into all of it.
+const TOO_MANY: u32 = 4_000_000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_of_a_deferred_constraint_stay_within_the_budget() {
@@ -27,7 +29,7 @@ async fn keys_of_a_deferred_constraint_stay_within_the_budget() {
     let missing = client.batch_execute("set constraints all immediate").await.unwrap_err();
     assert_eq!(missing.code().unwrap().code(), "23503");
     client.batch_execute("rollback; begin").await.unwrap();
-    let refused = client.batch_execute(&insert(4 * FITTING)).await.unwrap_err();
+    let refused = client.batch_execute(&insert(TOO_MANY)).await.unwrap_err();
     assert_eq!(refused.code().unwrap().code(), "53200");
     client.batch_execute("rollback").await.unwrap();
     drop(client);
