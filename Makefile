@@ -16,9 +16,10 @@ PHANTOMDB  := $(REL)/phantomdb
 WITH       := $(REL)/with-server --binary $(PHANTOMDB)
 RUN_CARGO   = $(CARGO) $(1) --release --workspace
 # Unoptimized code needs more stack for the same nesting.
-RUN_QUICK   = RUST_MIN_STACK=33554432 $(CARGO) --config scripts/quick.toml $(1) --release --workspace
+RUN_QUICK   = RUST_MIN_STACK=33554432 $(CARGO) --config scripts/quick.toml $(1) --release
 
 # What `make t` and `make sql` run.
+CRATE      ?=
 IN         ?= --lib
 T          ?=
 FILE       ?= sqllogic/suites
@@ -50,7 +51,7 @@ help: ## this list
 	@echo "make lint           rustfmt and clippy"
 	@echo "While you edit (CONTRIBUTING.md):"
 	@echo "make quick          the binaries, without optimization of our own crates: seconds instead of minutes"
-	@echo "make t T=name       tests with that in their names: of the crates, IN='--test server' of a running server"
+	@echo "make t T=name       tests with that in their names: CRATE=sql-functions of one crate, IN='--test server' of a running server"
 	@echo "make sql FILE=...   one SQL suite, or a directory of them, beside a fresh server"
 	@echo "make env            the settings of all builds, for a shell:  eval \"\$$(make -s env)\""
 	@echo "make setup          install what is missing (libclang, a C compiler, PostgreSQL client tools)"
@@ -83,10 +84,10 @@ build: setup
 	$(call RUN_CARGO,build) --bins
 
 quick: setup
-	$(call RUN_QUICK,build) --bins
+	$(call RUN_QUICK,build) --workspace --bins
 
 t: setup
-	$(call RUN_QUICK,test) $(IN) -- $(T)
+	$(call RUN_QUICK,test) $(if $(CRATE),-p $(CRATE) -p features,--workspace) $(IN) -- $(T)
 
 sql: quick
 	RUST_MIN_STACK=33554432 $(WITH) -- $(REL)/sqllogic $(FILE)
@@ -196,9 +197,9 @@ log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test sim every_crash_point -- --nocapture
 
-grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql/tests/grammar
+grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql/syntax/tests/grammar
 	cd sql/grammar-judge && for f in statements errors; do \
-	  $(CARGO) run --release --quiet -- ../tests/grammar/$$f.sql > ../tests/grammar/$$f.verdicts || exit 1; done
+	  $(CARGO) run --release --quiet -- ../syntax/tests/grammar/$$f.sql > ../syntax/tests/grammar/$$f.verdicts || exit 1; done
 
 drivers: build
 	@scripts/setup.sh clients

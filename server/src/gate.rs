@@ -2,7 +2,7 @@
 //! it is.
 //!
 //! Whoever comes when all places are taken gets that of the connection that has waited longest without being known. So
-//! there is always a way in: sessions have a limit of their own (`sql::session::Sessions`), below the SQL port's.
+//! there is always a way in: sessions have a limit of their own (`sql::shared::Sessions`), below the SQL port's.
 
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;

@@ -1,8 +1,9 @@
 //! Statements that the server runs for itself: as the first superuser, in the database `postgres`.
 
-use sql::exec::RowSink;
-use sql::session::run::SqlNode;
-use sql::session::{Session, Sessions, Step};
+use sql::exec::access::RowSink;
+use sql::node::SqlNode;
+use sql::session::{Session, Step};
+use sql::shared::Sessions;
 use sql::types::Datum;
 use sql::{Oid, SqlError};
 use std::sync::Arc;

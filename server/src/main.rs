@@ -10,7 +10,7 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Threads for statements that compute at the same time (`sql::aside`), and for reads of the disk. Each session may need
+/// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
 /// one, and none may wait for another's.
 const MOST_THREADS: usize = 300_000;
 
@@ -49,7 +49,7 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
     machine::raise_file_limit().map_err(|error| format!("cannot raise the limit of open files: {error}"))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
-        .thread_stack_size(sql::expr::STACK)
+        .thread_stack_size(sql::resources::STACK)
         .max_blocking_threads(MOST_THREADS)
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;

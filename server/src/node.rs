@@ -13,8 +13,7 @@ use crate::config::Config;
 use crate::private::make_private;
 use crate::store::Store;
 use cluster::{NodeOptions, ProposeError, SystemEnv};
-use sql::node::SqlOptions;
-use sql::session::run::SqlNode;
+use sql::node::{SqlNode, SqlOptions};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -59,7 +58,7 @@ impl Node {
             limit_bytes: usize::try_from(config.memory).unwrap_or(usize::MAX),
             requirements: store.clone(),
         };
-        let sql = SqlNode::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
+        let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
         // Only now does the directory hold a database: an earlier crash begins anew.
         store.complete().map_err(|e| e.to_string())?;
         if let Some(most) = config.range_size {

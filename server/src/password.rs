@@ -2,8 +2,8 @@
 
 use crate::inside::Inside;
 use crate::tls::write_private;
-use sql::session::Sessions;
-use sql::session::run::SqlNode;
+use sql::node::SqlNode;
+use sql::shared::Sessions;
 use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;

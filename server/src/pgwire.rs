@@ -1,4 +1,4 @@
-//! PostgreSQL's wire protocol, version 3 (PostgreSQL 15, chapter 55): one task a connection, on the
+//! PostgreSQL's wire protocol, version 3 (PostgreSQL 15, chapter 55): one task per connection, on the
 //! `threads` of the network.
 //!
 //! The way of a connection: `listener` accepts if there is a place (`crate::gate`), `startup` negotiates TLS and reads the

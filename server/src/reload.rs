@@ -7,7 +7,7 @@ use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::pgwire::Welcome;
 use crate::start::Server;
 use crate::{telemetry, tls};
-use sql::session::hub::Configured;
+use sql::shared::hub::Configured;
 use std::sync::Arc;
 
 impl Server {

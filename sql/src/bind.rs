@@ -2,6 +2,7 @@
 //! finds them.
 //!
 //! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
+//! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
 //! - `support`: the functions that the user's aggregates and range types are made of.
@@ -34,6 +35,7 @@ mod literal;
 mod locking;
 mod membership;
 mod merge;
+pub mod names;
 mod order;
 mod partition;
 mod procedure;
@@ -61,31 +63,32 @@ mod xml;
 
 pub(crate) use coerce::is_polymorphic;
 pub(crate) use collation::{collated, no_collation, output_type};
+pub(crate) use implied::{conjuncts_of, is_implied};
 pub(crate) use language::{with_language, without_collation};
+pub use names::Names;
+pub(crate) use names::function::shown as function_shown;
 pub(crate) use partition::{behind, partition_check};
 pub(crate) use procedure::bind_call;
-pub(crate) use scope::system_column_type;
-pub(crate) use security::{bind_policy, is_subject, names_in_policy};
+pub(crate) use scope::{not_assigned, system_column_type};
+pub(crate) use security::{bind_policy, names_in_policy};
+pub use stored::{bind_stored, bind_stored_again};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::shown_columns;
 pub(crate) use user_call::{concrete_function, runs_statements};
 pub(crate) use volatility::{changes, may_change};
+pub(crate) use walk::same_over;
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
-use crate::ir::{Bound, ColumnRef, Expr, ExprKind, Query, RangeIndex, Target};
+use crate::info::SessionInfo;
+use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
 use crate::parse::{self, Statement};
-use crate::session::info::SessionInfo;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
-pub(crate) use implied::{conjuncts_of, is_implied};
 use scope::{Clause, Level};
 use sqlparser::ast;
 use std::cell::RefCell;
 use std::sync::Arc;
-use stored::Names;
-pub use stored::{bind_stored, bind_stored_again};
-pub(crate) use stored::{functions_kept, kept_function};
-pub(crate) use walk::same_over;
+use stored::Naming;
 
 /// What binding needs to know of its session.
 pub struct BindContext<'a> {
@@ -246,7 +249,7 @@ pub fn bind_expr_text(
     want: Option<TypeRef>,
 ) -> Result<Expr> {
     parse::with_expression(text, |tree| {
-        let (binder, expr) = over_table(cx, text, tree, table, Names::Kept(&[]))?;
+        let (binder, expr) = over_table(cx, text, tree, table, Naming::Kept(&[]))?;
         settled(binder, expr, want)
     })
 }
@@ -259,7 +262,7 @@ pub fn bind_expr(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    let (binder, expr) = over_table(cx, text, tree, table, Names::Current)?;
+    let (binder, expr) = over_table(cx, text, tree, table, Naming::Current)?;
     settled(binder, expr, want)
 }
 
@@ -272,7 +275,7 @@ pub(crate) fn bind_shown(
     want: Option<TypeRef>,
 ) -> Result<Expr> {
     parse::with_expression(text, |tree| {
-        let (binder, expr) = over_table(cx, text, tree, table, Names::Shown)?;
+        let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
         settled(binder, expr, want)
     })
 }
@@ -284,9 +287,9 @@ pub(crate) fn functions_called(
     table: Option<&TableDescriptor>,
 ) -> Result<Vec<(usize, Oid)>> {
     parse::with_expression(text, |tree| {
-        let (binder, _) = over_table(cx, text, tree, table, Names::Noted(RefCell::default()))?;
+        let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
         match binder.names {
-            Names::Noted(noted) => Ok(noted.into_inner().functions),
+            Naming::Noted(noted) => Ok(noted.into_inner().functions),
             _ => Err(SqlError::internal("names not noted")),
         }
     })
@@ -304,7 +307,7 @@ fn over_table<'c>(
     text: &'c str,
     tree: &ast::Expr,
     table: Option<&TableDescriptor>,
-    names: Names<'c>,
+    names: Naming<'c>,
 ) -> Result<(Binder<'c>, Expr)> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = names;
@@ -338,7 +341,7 @@ pub(crate) fn bind_condition(
         Kept::Predicate => ("WHERE", "index predicate"),
     };
     parse::with_expression(text, |tree| {
-        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Names::Kept(&[]))?;
+        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::Kept(&[]))?;
         let mut has_subquery = false;
         expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
         if has_subquery {
@@ -399,7 +402,7 @@ fn neutrally<T>(
 /// An operator between two values of one type: the first columns of ranges 0 and 1.
 pub(crate) fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) -> Result<Expr> {
     let value = |range| {
-        let column = ColumnRef { levels_up: 0, range: RangeIndex(range), column: 1 };
+        let column = ColumnRef { levels_up: 0, range: FromIndex(range), column: 1 };
         Expr::new(ExprKind::Column(column), ty)
     };
     neutrally(catalog, None, |cx| {
@@ -432,7 +435,7 @@ pub(crate) fn trigger_condition(
     let search_path = [table.schema, Oid::PUBLIC];
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &search_path, &session, &mut params, text);
-    binder.names = Names::Kept(&[]);
+    binder.names = Naming::Kept(&[]);
     binder.push_level();
     let descriptor = Arc::new(Descriptor::Table(table.clone()));
     binder.add_table(&descriptor, "old".to_owned(), false)?;
@@ -478,7 +481,7 @@ struct Binder<'a> {
     clause: Clause,
     /// Where the binder is that a recursive reference may not stand.
     working_in: Option<&'static str>,
-    names: Names<'a>,
+    names: Naming<'a>,
     /// The condition of the view through which rows are changed, over its table as range 0.
     view_filter: Option<Expr>,
     /// Numbers of the table's columns as the changed view shows them, until the table becomes a range.
@@ -507,7 +510,7 @@ impl<'a> Binder<'a> {
             levels: Vec::new(),
             clause: Clause::Select,
             working_in: None,
-            names: Names::Current,
+            names: Naming::Current,
             view_filter: None,
             view_order: vec![],
             role: session.role,

@@ -4,46 +4,52 @@
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
 //! - `rows`: types whose values are rows; `partitions`: which rows a partition has; `collations`.
+//! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
+//! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones.
 
+pub(crate) mod builtin;
 mod collations;
 pub mod descriptor;
-mod feature;
+pub(crate) mod feature;
 mod history;
+pub(crate) mod kept_text;
+pub(crate) mod keys;
 mod overlay;
 mod partitions;
 mod rows;
+pub(crate) mod sagas;
+pub(crate) mod sequences;
 pub mod store;
 
+pub use builtin::definition::{
+    VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
+};
 pub use descriptor::*;
 pub(crate) use feature::PREPARED_SERIALIZABLE;
 pub use feature::{FEATURES, Feature, Requirements};
+pub(crate) use kept_text::{functions_kept, kept_function};
+pub use keys::key_kind;
+pub(crate) use keys::{has_key, has_nested_key, storage_of};
 pub use overlay::{Change, TxnCatalog};
 pub(crate) use partitions::within;
+pub(crate) use rows::domain_row;
+pub(crate) use sequences::retyped as retyped_sequence;
+pub(crate) use sequences::{NEXTVAL, sequence_of};
 pub use store::CatalogStore;
 
-use crate::expr::DomainRules;
-use crate::extension::{self, Known};
+use crate::Oid;
+use crate::memo::Memo;
+use crate::registry::extension::{self, Known};
 use crate::registry::{RangeRow, Registry};
-use crate::table::TableCodec;
-use crate::types::{RowShape, TypeRef};
-use crate::{Oid, Result, SqlError};
-use parking_lot::Mutex;
+use crate::types::TypeRef;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use storage::Ts;
 
 /// What the names of sessions' schemas begin with.
 pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
-
-/// What was compiled from one snapshot, by OID: shared by its clones and dropped by the first change.
-#[derive(Clone, Debug, Default)]
-struct Compiled {
-    tables: Arc<Mutex<HashMap<Oid, Arc<TableCodec>>>>,
-    domains: Arc<Mutex<HashMap<Oid, Arc<DomainRules>>>>,
-    rows: Arc<Mutex<HashMap<Oid, Arc<RowShape>>>>,
-}
 
 /// All descriptors visible at one timestamp. Cheap to clone, copied on write.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +79,8 @@ pub struct CatalogSnapshot {
     referenced_by: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Table -> what it is to become.
     successors: Arc<HashMap<Oid, Oid>>,
-    compiled: Compiled,
+    /// What was compiled from its objects: shared by its clones and dropped by the first change.
+    pub(crate) compiled: Arc<Memo<Oid>>,
 }
 
 impl CatalogSnapshot {
@@ -312,31 +319,9 @@ impl CatalogSnapshot {
         self.schemas.iter().map(|(name, oid)| (name.as_str(), *oid))
     }
 
-    /// The codec of a table of this snapshot, compiled at most once.
-    pub fn codec(&self, table: Oid) -> Result<Arc<TableCodec>> {
-        if let Some(codec) = self.compiled.tables.lock().get(&table) {
-            return Ok(codec.clone());
-        }
-        let descriptor =
-            self.table(table).ok_or_else(|| SqlError::internal("codec of a table that is not there"))?;
-        let codec = TableCodec::new(descriptor, self)?;
-        self.compiled.tables.lock().insert(table, codec.clone());
-        Ok(codec)
-    }
-
-    /// The conditions of a domain, compiled at most once.
-    pub fn domain_rules(&self, domain: Oid) -> Result<Arc<DomainRules>> {
-        if let Some(rules) = self.compiled.domains.lock().get(&domain) {
-            return Ok(rules.clone());
-        }
-        let rules = Arc::new(DomainRules::new(self, domain)?);
-        self.compiled.domains.lock().insert(domain, rules.clone());
-        Ok(rules)
-    }
-
     /// Adds or replaces one descriptor.
     pub fn put(&mut self, descriptor: Descriptor) {
-        self.compiled = Compiled::default();
+        self.compiled = Arc::default();
         self.remove(descriptor.oid());
         let oid = descriptor.oid();
         let name = descriptor.name().to_owned();
@@ -391,7 +376,7 @@ impl CatalogSnapshot {
 
     /// Removes a descriptor; nothing happens when it is not there.
     pub fn remove(&mut self, oid: Oid) {
-        self.compiled = Compiled::default();
+        self.compiled = Arc::default();
         let Some(old) = Arc::make_mut(&mut self.objects).remove(&oid) else { return };
         let name = old.name().to_owned();
         match &*old {
@@ -433,4 +418,9 @@ impl CatalogSnapshot {
             Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).remove(&s.table.oid)),
         }
     }
+}
+
+/// A schema's name, for error fields.
+pub fn schema_name(catalog: &CatalogSnapshot, schema: Oid) -> String {
+    catalog.get(schema).map_or_else(String::new, |d| d.name().to_owned())
 }

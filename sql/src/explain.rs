@@ -1,126 +1,14 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
-//! A plan of either path becomes a tree of `Node`s: `point` and `nested` for the point path and for changes,
-//! `relational::explain` for the rest. `text` and `document` print it, `run` answers the statement, and with
+//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes,
+//! `exec::batch::explain` for the rest. `text` and `document` print it, `run` answers the statement, and with
 //! ANALYZE runs the plan first.
 
 mod document;
 mod nested;
 mod output;
-mod point;
+mod row;
 mod run;
-mod scan;
 mod text;
 
 pub(crate) use run::{ExplainState, run};
-pub(crate) use scan::{Shown, scan};
-
-use crate::ir::Query;
-use crate::parse::ExplainFormat;
-use crate::plan::Plan;
-use std::sync::Arc;
-use std::time::Duration;
-
-/// What PostgreSQL takes for reading a page, a row, evaluating an operator, passing a row to a gatherer.
-pub(crate) const PAGE_COST: f64 = 1.0;
-pub(crate) const ROW_COST: f64 = 0.01;
-pub(crate) const OPERATOR_COST: f64 = 0.0025;
-
-/// EXPLAIN with the plan that it explains.
-#[derive(Debug)]
-pub struct ExplainPlan {
-    pub options: Options,
-    pub plan: Arc<Plan>,
-    /// The bound query behind a plan of the point path, for its conditions.
-    pub(crate) query: Option<Query>,
-    /// What binding and planning took.
-    pub planning: Duration,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Options {
-    pub analyze: bool,
-    pub verbose: bool,
-    pub costs: bool,
-    pub timing: bool,
-    pub summary: bool,
-    pub format: ExplainFormat,
-}
-
-/// One step of a plan.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Node {
-    /// `Hash Join`: the step's kind alone.
-    pub(crate) kind: String,
-    /// The first line of the text form, `Hash Left Join`; empty: the kind.
-    pub(crate) title: String,
-    /// What tells the step from others of its kind, for the formats with names: `Strategy`, `Operation`.
-    pub(crate) traits: Vec<(&'static str, String)>,
-    /// `Inner`, `Left`, `Semi`.
-    pub(crate) join: Option<&'static str>,
-    /// Several threads share the step.
-    pub(crate) parallel: bool,
-    /// An index is read from its end.
-    pub(crate) backward: bool,
-    pub(crate) relation: Option<Relation>,
-    pub(crate) index: Option<String>,
-    /// Conditions, keys, figures: what stands below the first line.
-    pub(crate) details: Vec<(String, Detail)>,
-    pub(crate) estimate: Estimate,
-    pub(crate) actual: Option<Actual>,
-    pub(crate) children: Vec<Node>,
-    /// How it belongs to the step above: `Outer`, `Inner`, `SubPlan`.
-    pub(crate) role: &'static str,
-    /// `SubPlan 1`, `CTE x`: a line of its own above the step.
-    pub(crate) name: Option<String>,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Relation {
-    pub(crate) schema: String,
-    pub(crate) name: String,
-    pub(crate) alias: String,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Detail {
-    Text(String),
-    List(Vec<String>),
-    Count(u64),
-}
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Estimate {
-    pub(crate) startup: f64,
-    pub(crate) total: f64,
-    pub(crate) rows: f64,
-    pub(crate) width: usize,
-}
-
-/// What a step did, its inputs included; times in milliseconds.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Actual {
-    pub(crate) startup: f64,
-    pub(crate) total: f64,
-    pub(crate) rows: u64,
-    pub(crate) loops: u64,
-}
-
-impl Node {
-    pub(crate) fn new(kind: &str) -> Node {
-        Node { kind: kind.to_owned(), ..Node::default() }
-    }
-
-    pub(crate) fn detail(mut self, name: &str, text: impl Into<String>) -> Node {
-        self.details.push((name.to_owned(), Detail::Text(text.into())));
-        self
-    }
-
-    pub(crate) fn over(mut self, mut child: Node) -> Node {
-        if child.role.is_empty() {
-            child.role = if self.children.is_empty() { "Outer" } else { "Inner" };
-        }
-        self.children.push(child);
-        self
-    }
-}

@@ -39,7 +39,7 @@ pub type Offset = Option<usize>;
 
 /// An entry of a query's range table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RangeIndex(pub u32);
+pub struct FromIndex(pub u32);
 
 /// A column of a range-table entry: number from 1 (attnum for tables; position in the output for
 /// everything else), 0: the whole row; negative: system columns as PostgreSQL numbers them.
@@ -47,7 +47,7 @@ pub struct RangeIndex(pub u32);
 pub struct ColumnRef {
     /// 0: this query, 1: the query around it, …
     pub levels_up: u16,
-    pub range: RangeIndex,
+    pub range: FromIndex,
     pub column: i16,
 }
 
@@ -239,7 +239,7 @@ pub struct Subquery {
 }
 
 /// Which subquery of a statement's text this is. Binding may copy an expression; the copies stand for
-/// one value, computed once a row.
+/// one value, computed once per row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SubqueryId(u32);
 
@@ -363,7 +363,7 @@ pub struct Target {
 /// A bound SELECT (or VALUES, or set operation).
 #[derive(Clone, Debug, Default)]
 pub struct Query {
-    pub ranges: Vec<RangeEntry>,
+    pub ranges: Vec<FromEntry>,
     pub from: Vec<FromItem>,
     pub filter: Option<Expr>,
     pub targets: Vec<Target>,
@@ -381,7 +381,7 @@ pub struct Query {
     pub offset: Option<Expr>,
     /// The body when this is a set operation; `ranges` then holds the two sides as subqueries.
     pub set_op: Option<Box<SetOp>>,
-    /// Rows when this is a VALUES list; targets refer to its columns as range 0.
+    /// WITH queries, in order.
     pub ctes: Vec<Cte>,
     pub locking: Vec<RowLock>,
     /// TABLESAMPLE on tables of FROM.
@@ -398,7 +398,7 @@ pub struct Query {
 /// A part of a table's rows, chosen by chance.
 #[derive(Clone, Debug)]
 pub struct Sample {
-    pub range: RangeIndex,
+    pub range: FromIndex,
     pub percent: Expr,
     /// REPEATABLE: the same seed chooses the same rows.
     pub seed: Option<Expr>,
@@ -448,7 +448,7 @@ pub enum CteBody {
 /// The rows of one table that a query locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RowLock {
-    pub range: RangeIndex,
+    pub range: FromIndex,
     pub strength: LockStrength,
     pub wait: LockWait,
 }
@@ -463,29 +463,29 @@ pub enum LockWait {
 
 impl Query {
     /// How the query locks the rows of a range.
-    pub fn lock_on(&self, range: RangeIndex) -> Option<&RowLock> {
+    pub fn lock_on(&self, range: FromIndex) -> Option<&RowLock> {
         self.locking.iter().find(|lock| lock.range == range)
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct RangeEntry {
-    pub kind: RangeKind,
+pub struct FromEntry {
+    pub kind: FromKind,
     pub alias: String,
     /// Names and types of the columns in order; the column number is the position from 1, except
     /// for tables, where `numbers` says it.
-    pub columns: Vec<RangeColumn>,
+    pub columns: Vec<FromColumn>,
 }
 
 #[derive(Clone, Debug)]
-pub struct RangeColumn {
+pub struct FromColumn {
     pub name: String,
     pub ty: TypeRef,
     pub number: i16,
 }
 
 #[derive(Clone, Debug)]
-pub enum RangeKind {
+pub enum FromKind {
     Table(Arc<crate::catalog::Descriptor>),
     /// A virtual catalog table (pg_catalog, information_schema), by OID.
     Virtual(Oid),
@@ -513,7 +513,7 @@ pub enum RangeKind {
     Join {
         merged: Vec<Expr>,
     },
-    /// Rows that the executor hands over when the query runs: results of modifications in WITH, a
+    /// Rows that the executor hands over when the query runs: results of data-modifying CTEs, a
     /// changed row.
     Given(GivenSlot),
 }
@@ -546,14 +546,14 @@ pub const TABLE_OID: i16 = -6;
 
 #[derive(Clone, Debug)]
 pub enum FromItem {
-    Range(RangeIndex),
+    Range(FromIndex),
     Join {
         kind: JoinKind,
         left: Box<FromItem>,
         right: Box<FromItem>,
         on: Option<Expr>,
         /// The join's own range entry when its columns are merged (USING, NATURAL) or aliased.
-        range: Option<RangeIndex>,
+        range: Option<FromIndex>,
     },
 }
 
@@ -633,7 +633,7 @@ pub enum MergeAction {
     Update {
         set: Vec<(i16, Expr)>,
     },
-    /// One value a column.
+    /// One value per column.
     Insert {
         columns: Vec<i16>,
         values: Vec<Expr>,
@@ -708,4 +708,13 @@ impl Expr {
         self.at = at;
         self
     }
+}
+
+/// A column of a result, as RowDescription shows it.
+#[derive(Clone, Debug)]
+pub struct OutputColumn {
+    pub name: String,
+    pub ty: TypeRef,
+    /// Table OID and column number of a plain column.
+    pub origin: Option<(Oid, i16)>,
 }

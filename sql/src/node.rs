@@ -1,33 +1,30 @@
-//! What all sessions of one node share: the transactions, the catalog, counters, sequences, plans.
+//! All that the statements of one node work on: the store, the catalog, what is `shared`, caches and `resources`.
+//!
+//! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
+//! - `collector`: garbage collection. `balance`: memory between store and queries.
+//! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
 
 mod balance;
 mod bootstrap;
 mod collector;
-mod counter;
-mod exports;
-mod prepared;
-mod sequence;
+mod pending_rows;
+mod sagas;
 mod temporary;
-mod xids;
 
-use counter::Counter;
-pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
-pub use prepared::{Ending, Finisher, PreparedInfo, PreparedTransactions};
-pub(crate) use sequence::check_bounds;
-pub use sequence::{SequenceState, Sequences};
+pub(crate) use pending_rows::{PendingRows, Published};
+pub use sagas::{SagaMetrics, Sagas};
 
 use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
-use crate::exec::{Bodies, PendingRows};
-use crate::jobs::{self, Jobs};
-use crate::pgcatalog::{CatalogShelf, index_columns};
-use crate::privilege::tell::may_know;
-use crate::saga::Sagas;
-use crate::session::info::SessionInfo;
+use crate::pgcatalog::CatalogShelf;
+use crate::plan::Bodies;
+use crate::resources::Engine;
+use crate::shared::counter::{self, Counter};
+use crate::shared::{ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Xids};
 use crate::statistics::StatisticsStore;
-use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use crate::table::duplicate_key;
+use crate::{Oid, Result, SqlError, txn_error};
 use std::sync::Arc;
 use txn::TxnDb;
-pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
 /// Bounds of the SQL layer of one node.
 #[derive(Clone, Debug)]
@@ -57,8 +54,8 @@ pub struct SqlNode {
     pub(crate) pending_rows: PendingRows,
     pub exported: ExportedSnapshots,
     pub xids: Arc<Xids>,
-    /// Runs what the point path does not take.
-    pub relational: crate::relational::Engine,
+    /// Memory and threads of queries.
+    pub engine: Engine,
 }
 
 impl std::fmt::Debug for SqlNode {
@@ -69,7 +66,7 @@ impl std::fmt::Debug for SqlNode {
 
 impl SqlNode {
     /// Reads the catalog; a new data directory gets the built-in objects first.
-    pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> {
+    pub(crate) async fn load(db: Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Result<Arc<SqlNode>> {
         let load =
             async || CatalogStore::load(&db.view(db.snapshot_ts()), options.requirements.clone()).await;
         let mut catalog = load().await?;
@@ -93,13 +90,13 @@ impl SqlNode {
             pending_rows: PendingRows::default(),
             exported: ExportedSnapshots::default(),
             xids: Xids::start(&db).await?,
-            relational: crate::relational::Engine::new(options.memory_bytes)?,
+            engine,
             options,
         });
         node.drop_leftovers().await?;
         collector::start(&node);
         balance::start(&node);
-        jobs::start(&node);
+
         Ok(node)
     }
 
@@ -107,7 +104,17 @@ impl SqlNode {
     pub async fn stop(&self) {
         self.sagas.stopped().await;
         self.jobs.stop().await;
-        self.relational.stop().await;
+        self.engine.stop().await;
+    }
+
+    /// What a session's functions and system views see of it.
+    pub(crate) fn view(&self) -> NodeView {
+        NodeView {
+            db: self.db.clone(),
+            xids: self.xids.clone(),
+            exported: self.exported.clone(),
+            jobs: self.jobs.clone(),
+        }
     }
 
     /// A fresh OID, never used before on any node.
@@ -137,32 +144,4 @@ impl SqlNode {
             _ => txn_error(error),
         }
     }
-}
-
-/// 23505 for a key of the index `index`, with PostgreSQL's detail if `role` may know the key. `None`: no such index.
-pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8]) -> Option<SqlError> {
-    let descriptor = catalog.index(index)?;
-    let table = catalog.table(descriptor.table)?;
-    let message = format!("duplicate key value violates unique constraint \"{}\"", descriptor.name);
-    let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
-        .with_table(schema_name(catalog, table.schema), table.name.clone())
-        .with_constraint(descriptor.name.clone());
-    if !may_know(catalog, role, table, descriptor.columns.iter().map(|column| column.column)) {
-        return Some(error);
-    }
-    let values = duplicate_key_of(catalog, index, key)?;
-    Some(error.with_detail(format!("Key {values} already exists.")))
-}
-
-/// `(a, b)=(1, x)`: the columns and values of an index key, for error details.
-pub fn duplicate_key_of(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> Option<String> {
-    let table = catalog.table(catalog.index(index)?.table)?;
-    let values = catalog.codec(table.oid).ok()?.values_of_key(index, key, catalog).ok()?;
-    let session = SessionInfo { search_path: [table.schema, Oid::PUBLIC].into(), ..SessionInfo::neutral() };
-    Some(format!("({})=({values})", index_columns(catalog, &session, index)))
-}
-
-/// A schema's name, for error fields.
-pub fn schema_name(catalog: &CatalogSnapshot, schema: Oid) -> String {
-    catalog.get(schema).map_or_else(String::new, |d| d.name().to_owned())
 }

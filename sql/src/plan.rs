@@ -2,36 +2,50 @@
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
 //!   `catalog_read`: the same for system catalogs.
-//! - `select`: SELECT on the point path, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
-//!   What does not fit there goes to the relational path.
+//! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
+//!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
+//! - `size`: how many rows a table gives. `key_subquery`, `order`, `explain`: what both executors go by.
+//! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
-//! - `parts`: modifications in WITH. `tables`: the tables a statement uses, and their locks.
+//! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a function of the user, called by a statement of its own. `cursor`: queries whose rows know their places.
 //! - `effort`: what takes long though it touches few rows.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
 mod access;
+mod body;
 mod call;
 mod catalog_read;
+pub(crate) mod choose;
 mod constant;
 mod cursor;
 mod effort;
+pub(crate) mod explain;
+mod inner;
+pub(crate) mod key_subquery;
 mod modify;
+mod modifying_cte;
 mod nested;
-mod parts;
-mod prepare;
+pub(crate) mod order;
+pub(crate) mod prepare;
 mod pull_up;
 mod select;
+mod size;
 mod table_read;
 mod tables;
 
 pub(crate) use crate::bind::conjuncts_of;
 pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
+pub(crate) use body::{Bodies, RoutineBody};
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
+pub(crate) use choose::may_be_short;
 pub use constant::has_failing_constant;
 pub use cursor::prepare_cursor;
 pub use effort::Effort;
+pub(crate) use explain::scan::{Shown, scan};
+pub(crate) use inner::{Plans, plan_inner};
+pub(crate) use key_subquery::in_list;
 pub(crate) use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
 };
@@ -39,39 +53,30 @@ pub use modify::{
     ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeStep,
     MergeStepAction, ModifyAction, ModifyPlan, RowExprs, TargetQuery, TargetRows, TriggerPlan,
 };
+pub use modifying_cte::{Part, PartsPlan};
 pub(crate) use nested::NestedSource;
 pub use nested::{
     AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
 };
-pub use parts::{Part, PartsPlan};
+pub(crate) use order::{CallOrder, compare_keys, row_key};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use select::SelectPlan;
-pub(crate) use select::plan_select;
-pub(crate) use select::sequence_calls;
+pub(crate) use select::{plan_select, sequence_calls};
+pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};
 pub(crate) use table_read::{Indexes, Reached, choose, reach};
 pub(crate) use tables::locks_of;
 pub use tables::{Locks, TableUse};
 
 use crate::catalog::CatalogSnapshot;
-use crate::explain::ExplainPlan;
-use crate::ir::Query;
+use crate::ir::{OutputColumn, Query};
 use crate::parse::Statement;
-use crate::types::TypeRef;
 use crate::{Oid, SqlError};
+use explain::ExplainPlan;
 use std::sync::Arc;
 
 /// Rows of an INSERT that still counts as short.
 const SHORT_INSERT: usize = 100;
-
-/// A column of a result, as RowDescription shows it.
-#[derive(Clone, Debug)]
-pub struct OutputColumn {
-    pub name: String,
-    pub ty: TypeRef,
-    /// Table OID and column number of a plain column.
-    pub origin: Option<(Oid, i16)>,
-}
 
 /// A statement ready to run, for any values of its parameters. Immutable; shared by executions,
 /// portals and sessions.
@@ -95,10 +100,10 @@ pub enum PlanKind {
     Select(SelectPlan),
     /// A few rows, of several tables or grouped or sorted.
     Nested(Box<NestedPlan>),
-    /// What the point path does not take.
-    Relational(Box<RelationalPlan>),
+    /// What the row executor does not take.
+    Batch(Box<BatchPlan>),
     Modify(Box<ModifyPlan>),
-    /// Modifications in WITH, with the statement around them.
+    /// Data-modifying CTEs, with the statement around them.
     Parts(Box<PartsPlan>),
     Ddl(Box<Statement>),
     Explain(Box<ExplainPlan>),
@@ -172,10 +177,10 @@ impl Plan {
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 
-    /// What the plan asks of the relational path.
-    pub(crate) fn relational(&self) -> Option<&RelationalPlan> {
+    /// What the plan asks of the batch executor.
+    pub(crate) fn batch(&self) -> Option<&BatchPlan> {
         match &self.kind {
-            PlanKind::Relational(plan) => Some(plan),
+            PlanKind::Batch(plan) => Some(plan),
             PlanKind::Nested(nested) => Some(&nested.otherwise),
             _ => None,
         }
@@ -190,14 +195,14 @@ impl Plan {
     }
 }
 
-/// A query for the relational path.
+/// A query for the batch executor.
 #[derive(Debug)]
-pub struct RelationalPlan {
+pub struct BatchPlan {
     pub(crate) query: Query,
 }
 
-impl RelationalPlan {
-    pub fn new(query: Query) -> RelationalPlan {
-        RelationalPlan { query }
+impl BatchPlan {
+    pub fn new(query: Query) -> BatchPlan {
+        BatchPlan { query }
     }
 }

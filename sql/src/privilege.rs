@@ -5,13 +5,17 @@
 //! - `acl`: privilege lists changed by GRANT and REVOKE. `default`: lists that new objects begin with.
 //! - `need`: what a bound statement needs. It is asked once, when the statement is planned; a plan is
 //!   good for one role and one catalog version, so running it asks nothing.
-//! - `tell`: what errors may show of rows.
+//! - `tell`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
+pub(crate) mod builtin;
 pub mod default;
+pub(crate) mod item;
 pub mod member;
 pub(crate) mod need;
 pub mod object;
 pub(crate) mod tell;
 
+pub(crate) use builtin::builtin_acl;
 pub use object::{Object, Rights};
+pub(crate) use tell::is_subject;

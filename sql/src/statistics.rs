@@ -1,19 +1,16 @@
 //! What is known of the tables' contents: rows, and of each column its nulls, distinct values, most
 //! common values and a histogram, as PostgreSQL's `pg_statistic` has them.
 //!
-//! - `gather`: ANALYZE reads a table and computes them from a sample of its rows.
+//! The module `analyze` computes them; `plan::size` uses them.
+//!
 //! - `store`: they are rows of a system table, and in memory for the planner.
 //! - `tries`: tables that turned out to be smaller than their bytes.
-//! - `size`: how many rows a table gives for its conditions; `estimate`: what one condition lets through.
+//! - `estimate`: what one condition lets through.
 
 mod estimate;
-mod gather;
-mod size;
 mod store;
 mod tries;
 
-pub use gather::analyze;
-pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};
 pub use store::StatisticsStore;
 pub(crate) use tries::Size;
 
@@ -48,12 +45,12 @@ pub struct ColumnStatistics {
     /// How far the order of the values is that of the rows, from -1 to 1.
     pub correlation: Option<f64>,
     #[serde(skip)]
-    values: OnceLock<Values>,
+    pub(crate) values: OnceLock<Values>,
 }
 
 /// The values of a column's statistics, read from their text.
 #[derive(Debug, Default)]
-struct Values {
+pub(crate) struct Values {
     common: Vec<(Datum, f64)>,
     bounds: Vec<Datum>,
 }

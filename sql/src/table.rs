@@ -9,7 +9,7 @@
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
 //! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
-//! table as an ALTER TABLE that is under way will leave it.
+//! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint.
 
 mod codec;
 mod current;
@@ -19,13 +19,15 @@ mod nested;
 mod successor;
 mod system;
 mod value;
+mod violation;
 
 pub use codec::TableCodec;
-pub(crate) use codec::{RowEncoder, layout_columns, storage_of};
+pub(crate) use codec::{RowEncoder, layout_columns};
 pub use exclusion::Exclusion;
 pub use index::{Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use nested::{push_item, push_value};
 pub(crate) use successor::Successor;
 pub(crate) use system::system_value;
-pub(crate) use value::{has_key, has_nested_key};
-pub use value::{key_kind, push_key, storable};
+pub use value::{push_key, storable};
+pub(crate) use violation::duplicate_key;
+pub(crate) use violation::{check_violated, contains_nulls, could_not_create};

@@ -9,7 +9,7 @@ use sql::catalog::{
     CatalogSnapshot, Column, Descriptor, IndexColumn, IndexDescriptor, RowLayout, SchemaDescriptor,
     TableDescriptor,
 };
-use sql::session::info::SessionInfo;
+use sql::info::SessionInfo;
 use sql::types::TypeRef;
 use sql::{Oid, SqlError};
 use std::sync::Arc;

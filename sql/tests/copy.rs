@@ -1,16 +1,17 @@
 //! COPY both ways over a node in memory: what comes in goes out again, errors name their line, and
 //! how fast rows come in (printed; run with `--nocapture`).
 
+use sql::cancel::CancelToken;
 use sql::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, RowLayout, SchemaDescriptor,
     TableDescriptor,
 };
 use sql::copy::{CopyIn, CopyOut, CopyRows, CopyStep, plan_copy};
-use sql::exec::{CancelToken, ExecContext, TxnHandle};
+use sql::exec::access::TxnHandle;
+use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
 use sql::parse::{self, Body};
 use sql::plan::PlanContext;
-use sql::session::SessionInfo;
 use sql::types::TypeRef;
 use sql::{Oid, SqlError};
 use std::fmt::Write as _;
@@ -45,7 +46,7 @@ impl World {
                 .unwrap();
         let db = TxnDb::new(cluster, participant, limits).unwrap();
         let options = SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()) };
-        let node = SqlNode::start(db, options).await.unwrap();
+        let node = sql::start(db, options).await.unwrap();
         let info = SessionInfo {
             pid: 1,
             database: DATABASE,
@@ -74,14 +75,7 @@ impl World {
         txn.start_statement();
         let mut notices = vec![];
         let cancel = CancelToken::default();
-        let mut cx = ExecContext {
-            node: &self.node,
-            txn,
-            info: &self.info,
-            cancel: &cancel,
-            notices: &mut notices,
-            depth: 0,
-        };
+        let mut cx = sql::dispatch::context(&self.node, txn, &self.info, &cancel, &mut notices);
         let mut copy = CopyIn::new(plan)?;
         for chunk in chunks {
             copy.push(&mut cx, chunk).await?;
@@ -93,14 +87,7 @@ impl World {
         let mut txn = TxnHandle::new(TxnOptions::default(), self.catalog.clone(), self.info.locks.clone());
         let mut notices = vec![];
         let cancel = CancelToken::default();
-        let mut cx = ExecContext {
-            node: &self.node,
-            txn: &mut txn,
-            info: &self.info,
-            cancel: &cancel,
-            notices: &mut notices,
-            depth: 0,
-        };
+        let mut cx = sql::dispatch::context(&self.node, &mut txn, &self.info, &cancel, &mut notices);
         let mut copy = CopyOut::new(self.plan(sql)?);
         let (mut all, mut messages, mut rows) = (vec![], 0, CopyRows::default());
         loop {

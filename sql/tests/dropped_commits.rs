@@ -4,8 +4,9 @@
 use sql::Oid;
 use sql::catalog::store::{descriptor_key, insert};
 use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
-use sql::exec::TxnHandle;
-use sql::node::{SequenceState, SqlNode, SqlOptions};
+use sql::exec::access::TxnHandle;
+use sql::node::{SqlNode, SqlOptions};
+use sql::shared::SequenceState;
 use sql::statistics::TableStatistics;
 use std::future::poll_fn;
 use std::path::Path;
@@ -33,7 +34,7 @@ async fn start() -> Arc<SqlNode> {
     let cluster = cluster::Node::start(options, engine, log, participant.clone(), env).unwrap();
     let db = TxnDb::new(cluster, participant, limits).unwrap();
     let options = SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()) };
-    SqlNode::start(db, options).await.unwrap()
+    sql::start(db, options).await.unwrap()
 }
 
 /// Drops a future when it has been woken so often. `None`: it was not done by then.

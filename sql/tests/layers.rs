@@ -1,13 +1,18 @@
-//! Imports between the crate's modules go down. Those that still go up stand in `layers.txt`, which only gets shorter.
+//! Imports between the crate's modules go down.
 
 use regex::Regex;
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
-/// From the bottom up.
-const LAYERS: &str = "oid sqlstate error txn_error aside quote words regex registry types parse extension catalog ir privilege
-    kernels expr bind table statistics node pgcatalog plan large_object relational exec plpgsql copy explain jobs saga ddl session";
+/// From the bottom up; `src/lib.rs` says what each is for.
+const LAYERS: &str = "txn_error memo cancel resources catalog ir privilege settings statistics shared info bind pgcatalog system
+    expr table plan node analyze exec/access exec/batch exec/row exec/write exec explain jobs ddl plpgsql saga dispatch copy
+    session saga_runner start";
+
+fn layer(module: &Path) -> Option<usize> {
+    LAYERS.split_whitespace().position(|layer| module.starts_with(layer))
+}
 
 fn sources(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -15,33 +20,49 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     files.filter(|file| file.extension().is_some_and(|e| e == "rs") && !file.ends_with("tests.rs")).collect()
 }
 
-/// The first names behind `crate::`, without those in comments and tests.
-fn imported<'t>(text: &'t str, paths: &Regex) -> Vec<&'t str> {
+/// What a module's text names of higher layers, outside of comments and tests.
+fn upward(module: &Path, text: &str) -> Vec<PathBuf> {
+    static PATHS: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"//.*|\b((?:crate|super)::[\w:]*)(?:\{([^;]*)\})?").unwrap());
     let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-    let lists = paths.captures_iter(code).filter_map(|found| found.get(1).or(found.get(2)));
-    lists
-        .flat_map(|list| list.as_str().split(','))
-        .filter_map(|path| path.trim().split([':', ' ']).next())
-        .collect()
+    let mut named = vec![];
+    for found in PATHS.captures_iter(code) {
+        let Some(prefix) = found.get(1) else { continue };
+        for item in found.get(2).map_or("", |list| list.as_str()).trim_end_matches([',', '\n']).split(',') {
+            let mut path = module.to_owned();
+            for name in prefix.as_str().split("::").chain(item.trim().split([':', ' ', '{'])) {
+                match name {
+                    "crate" => path.clear(),
+                    "super" => drop(path.pop()),
+                    name => path.push(name),
+                }
+            }
+            named.push(path);
+        }
+    }
+    named.retain(|path| layer(path) > layer(module));
+    named
 }
 
 #[test]
-fn no_new_import_goes_up() {
+fn no_import_goes_up() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let paths = Regex::new(r"//.*|crate::(?:(\w+)|\{([^;]*)\})").unwrap();
-    let layer = |module: &str| LAYERS.split_whitespace().position(|known| known == module);
-    let mut upward = BTreeSet::new();
+    let mut wrong = vec![];
     for file in sources(&root).iter().filter(|file| !file.ends_with("lib.rs")) {
-        let name = file.strip_prefix(&root).unwrap().to_str().unwrap();
-        let own = layer(name.split(['/', '.']).next().unwrap());
-        assert!(own.is_some(), "{name}: give its module a place in LAYERS");
-        let text = fs::read_to_string(file).unwrap();
-        let above = imported(&text, &paths).into_iter().filter(|module| layer(module) > own);
-        upward.extend(above.map(|module| format!("{name} -> {module}")));
+        let module = file.strip_prefix(&root).unwrap().with_extension("");
+        assert!(layer(&module).is_some(), "give {module:?} a place in LAYERS");
+        let above = upward(&module, &fs::read_to_string(file).unwrap());
+        wrong.extend(above.iter().map(|path| format!("{} -> {}", module.display(), path.display())));
     }
-    let listed: BTreeSet<String> = include_str!("layers.txt").lines().map(str::to_owned).collect();
-    let (new, gone): (Vec<_>, Vec<_>) =
-        (upward.difference(&listed).collect(), listed.difference(&upward).collect());
-    assert!(new.is_empty(), "move down what these need: {new:#?}");
-    assert!(gone.is_empty(), "take these out of layers.txt: {gone:#?}");
+    assert!(wrong.is_empty(), "move down what these need: {wrong:#?}");
+}
+
+#[test]
+fn an_upward_import_is_found_however_it_is_written() {
+    let found = |text| upward(Path::new("exec/access/read"), text).len();
+    assert_eq!(found("use crate::session::Session;"), 1);
+    assert_eq!(found("use crate::{Oid, ddl as d, plan};"), 1);
+    assert_eq!(found("use crate::exec::{access, row};"), 1);
+    assert_eq!(found("fn f() { super::super::write::modify::run() }"), 1);
+    assert_eq!(found("use super::lock; // crate::session"), 0);
 }

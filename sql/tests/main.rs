@@ -4,6 +4,5 @@ mod bind_golden;
 mod copy;
 mod dropped_commits;
 mod layers;
-mod parse_grammar;
 mod printer;
 mod reference;

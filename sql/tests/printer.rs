@@ -2,8 +2,8 @@
 
 use sql::Oid;
 use sql::ir::{
-    Bound, CastKind, ConflictAction, Expr, ExprKind, FromItem, InsertSource, MergeAction, Modify, ModifyKind,
-    Query, RangeKind, SortKey, SubqueryKind, Target,
+    Bound, CastKind, ConflictAction, Expr, ExprKind, FromItem, FromKind, InsertSource, MergeAction, Modify,
+    ModifyKind, Query, SortKey, SubqueryKind, Target,
 };
 use sql::registry::Registry;
 use sql::types::{Datum, TypeRef};
@@ -50,24 +50,24 @@ fn query(q: &Query, depth: usize) -> String {
     }
     for (i, range) in q.ranges.iter().enumerate() {
         let kind = match &range.kind {
-            RangeKind::Table(t) => format!("table {}", t.name()),
-            RangeKind::Virtual(oid) => format!("virtual {oid}"),
-            RangeKind::Subquery { lateral, .. } => format!("subquery lateral={lateral}"),
-            RangeKind::Values(rows) => {
+            FromKind::Table(t) => format!("table {}", t.name()),
+            FromKind::Virtual(oid) => format!("virtual {oid}"),
+            FromKind::Subquery { lateral, .. } => format!("subquery lateral={lateral}"),
+            FromKind::Values(rows) => {
                 let rows: Vec<String> = rows.iter().map(|r| format!("({})", list(r))).collect();
                 format!("values {}", rows.join(" "))
             }
-            RangeKind::Functions { calls, ordinality, .. } => {
+            FromKind::Functions { calls, ordinality, .. } => {
                 let calls: Vec<String> = calls.iter().map(|f| expr(&f.call)).collect();
                 format!("functions {} ordinality={ordinality}", calls.join(", "))
             }
-            RangeKind::Cte { levels_up, index } => format!("cte {levels_up}.{index}"),
-            RangeKind::WorkTable { levels_up, index } => format!("work table {levels_up}.{index}"),
-            RangeKind::Join { .. } => "join".to_owned(),
-            RangeKind::Given(slot) => format!("given {slot:?}"),
+            FromKind::Cte { levels_up, index } => format!("cte {levels_up}.{index}"),
+            FromKind::WorkTable { levels_up, index } => format!("work table {levels_up}.{index}"),
+            FromKind::Join { .. } => "join".to_owned(),
+            FromKind::Given(slot) => format!("given {slot:?}"),
         };
         line(&mut out, depth, &format!("range {i} {}: {kind}", range.alias));
-        if let RangeKind::Subquery { query: inner, .. } = &range.kind {
+        if let FromKind::Subquery { query: inner, .. } = &range.kind {
             out.push_str(&query(inner, depth + 1));
         }
     }

@@ -33,7 +33,7 @@ pub enum Lookup<R = Bytes> {
     Wait,
 }
 
-/// Begins transactions and reads. One a node.
+/// Begins transactions and reads. One per node.
 pub struct TxnDb {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) participant: Arc<Participant>,

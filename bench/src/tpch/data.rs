@@ -69,7 +69,7 @@ fn run(command: &mut Command) -> Result<String, String> {
 pub enum Keys {
     /// Before the rows come: each is checked on its way.
     First,
-    /// Over the loaded rows: one pass a key.
+    /// Over the loaded rows: one pass per key.
     Last,
 }
 

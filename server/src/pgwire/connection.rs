@@ -3,7 +3,7 @@
 //! Most messages are answered at once (`message_now`): nothing of them becomes a future. What may wait for
 //! a lock, a commit or the disk is left to `message`. Output is sent before the loop waits for anything.
 //! Other connections live on the same thread: with a message that may compute for long the whole connection moves to
-//! the runtime for such work, where it takes no thread from others (`sql::aside`), and comes back when it is done.
+//! the runtime for such work, where it takes no thread from others (`sql::resources::aside`), and comes back when it is done.
 //!
 //! After an error in the extended protocol messages are skipped up to Sync. While the client is
 //! silent, the loop also waits for notifications, termination and the idle timeouts.
@@ -16,9 +16,10 @@ use super::input::{Frame, Input};
 use super::line::Line;
 use super::row::FLUSH_BYTES;
 use super::startup::Socket;
-use sql::aside::Aside;
-use sql::session::settings::NoticeLevel;
-use sql::session::{Phase, Portal, Session, SessionHandle, Step};
+use sql::resources::Aside;
+use sql::session::{Portal, Session, Step};
+use sql::settings::NoticeLevel;
+use sql::shared::{Phase, SessionHandle};
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;

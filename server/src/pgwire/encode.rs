@@ -10,9 +10,10 @@ use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResp
 use pgwire::messages::startup::{
     Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey,
 };
+use sql::ir::OutputColumn;
 use sql::oid::derived::relation_of_row_type;
-use sql::plan::OutputColumn;
-use sql::session::{Formats, Notification, run};
+use sql::session::Formats;
+use sql::shared::Notification;
 use sql::{Oid, SqlError};
 
 /// Appends a message of the crate.
@@ -111,7 +112,7 @@ pub(super) fn row_description(out: &mut Vec<u8>, columns: &[OutputColumn], forma
             out.extend_from_slice(&table.0.to_be_bytes());
             out.extend_from_slice(&number.to_be_bytes());
             out.extend_from_slice(&column.ty.oid.0.to_be_bytes());
-            out.extend_from_slice(&run::type_length(column.ty.oid).to_be_bytes());
+            out.extend_from_slice(&sql::types::type_length(column.ty.oid).to_be_bytes());
             // The modifier of a row type is a number of this process.
             let is_row = column.ty.oid == Oid::RECORD || relation_of_row_type(column.ty.oid).is_some();
             let typmod = if is_row { -1 } else { column.ty.typmod };

@@ -3,8 +3,8 @@
 use libc::{
     IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_USER_TIMEOUT, c_int,
 };
-use sql::session::SessionHandle;
-use sql::session::settings::Keepalive;
+use sql::settings::Keepalive;
+use sql::shared::SessionHandle;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::sync::Arc;

@@ -1,10 +1,11 @@
 //! Result rows straight into the output buffer.
 
 use super::encode::message;
-use sql::exec::RowSink;
-use sql::plan::OutputColumn;
+use sql::exec::access::RowSink;
+use sql::info::SessionInfo;
+use sql::ir::OutputColumn;
 use sql::session::portals::Format;
-use sql::session::{Formats, SessionInfo, run};
+use sql::session::{Formats, run};
 use sql::types::Datum;
 
 /// Bytes of output after which rows wait for the socket.

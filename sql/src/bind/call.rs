@@ -6,11 +6,10 @@ use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
 use super::scope::Clause;
-use crate::extension;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::mark_of;
-use crate::registry::{CastContext, ProcKind, ProcRow, Registry};
+use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

@@ -2,11 +2,11 @@
 //! it makes of a comparison.
 
 use super::coerce::place;
+use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset};
 use crate::parse::lexer::end_of;
-use crate::pgcatalog::Names;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName, Spanned};

@@ -2,14 +2,16 @@
 
 use super::coerce::place;
 use super::scope::Clause;
-use super::{Binder, conjuncts_of, is_implied, same_over};
+use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, same_over};
+use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
-use crate::ir::{ConflictAction, Expr, OnConflict, RangeEntry, RangeIndex, RangeKind};
+use crate::ir::{ConflictAction, Expr, FromEntry, FromIndex, FromKind, OnConflict};
 use crate::parse::lexer::offset_of;
 use crate::parse::{ConflictElement, conflict_element};
-use crate::table::{IndexPart, IndexSource};
+use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Binder<'_> {
@@ -51,8 +53,8 @@ impl Binder<'_> {
                     .with_hint("For example, ON CONFLICT (column_name)."));
                 }
                 let columns = self.table_columns("", table);
-                let kind = RangeKind::Table(descriptor.clone());
-                self.add_range(RangeEntry { kind, alias: "excluded".into(), columns }, None);
+                let kind = FromKind::Table(descriptor.clone());
+                self.add_range(FromEntry { kind, alias: "excluded".into(), columns }, None);
                 if let Some(item) = self.level().items.last_mut() {
                     item.columns_visible = false;
                 }
@@ -101,39 +103,32 @@ impl Binder<'_> {
         let mut key = table.key_columns.clone();
         key.sort_unstable();
         let given = condition.as_ref().map(conjuncts_of).unwrap_or_default();
-        let codec = self.catalog.codec(table.oid)?;
-        let named = |index: &crate::table::IndexCodec| {
-            let holds = |part: &IndexPart| match &part.source {
-                IndexSource::Column(at) => columns.contains(&(*at as i16 + 1)),
-                IndexSource::Expression(e) => {
-                    expressions.iter().any(|given| same_over(given, &e.bound, RangeIndex(0)))
-                }
-            };
-            let has = |column: &i16| {
-                let at = *column as usize - 1;
-                index.parts.iter().any(|part| matches!(part.source, IndexSource::Column(c) if c == at))
-            };
-            let has_expression = |given: &Expr| {
-                index.parts.iter().any(|part| match &part.source {
-                    IndexSource::Column(_) => false,
-                    IndexSource::Expression(e) => same_over(given, &e.bound, RangeIndex(0)),
-                })
-            };
-            index.unique
-                && index.state == IndexState::Public
-                && index.parts.iter().all(holds)
-                && columns.iter().all(has)
-                && expressions.iter().all(has_expression)
-                && index.predicate.as_ref().is_none_or(|p| is_implied(&p.bound, &given, RangeIndex(0)))
-        };
         if table.primary_key != Oid::NONE && expressions.is_empty() && key == columns {
             return Ok(table.primary_key);
         }
-        codec.indexes.iter().find(|index| named(index)).map(|index| index.oid).ok_or_else(|| {
-            SqlError::new(
-                SqlState::INVALID_COLUMN_REFERENCE,
-                "there is no unique or exclusion constraint matching the ON CONFLICT specification",
-            )
-        })
+        let bound = |text: &str, want| bind_stored_expr(self.catalog, text, Some(table), want);
+        let same = |named: &Expr, own: &Expr| same_over(named, own, FromIndex(0));
+        let decides = |index: &&IndexDescriptor| {
+            index.unique && index.has_entries() && index.state == IndexState::Public
+        };
+        for index in self.catalog.indexes_of(table.oid).filter(decides) {
+            let plain = index.columns.iter().filter(|part| part.expr.is_none()).map(|part| part.column);
+            if !BTreeSet::from_iter(plain).iter().eq(&columns) {
+                continue;
+            }
+            let texts = index.columns.iter().filter_map(|part| part.expr.as_deref());
+            let own = texts.map(|text| bound(text, None)).collect::<Result<Vec<_>>>()?;
+            let predicate = index.predicate.as_deref().map(|text| bound(text, Some(TypeRef::of(Oid::BOOL))));
+            if own.iter().all(|own| expressions.iter().any(|named| same(named, own)))
+                && expressions.iter().all(|named| own.iter().any(|own| same(named, own)))
+                && predicate.transpose()?.is_none_or(|predicate| is_implied(&predicate, &given, FromIndex(0)))
+            {
+                return Ok(index.oid);
+            }
+        }
+        Err(SqlError::new(
+            SqlState::INVALID_COLUMN_REFERENCE,
+            "there is no unique or exclusion constraint matching the ON CONFLICT specification",
+        ))
     }
 }

@@ -5,7 +5,7 @@ use super::Binder;
 use super::coerce::place;
 use super::scope::Clause;
 use crate::catalog::Column;
-use crate::ir::{ARRAY_STORE, ColumnRef, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, RangeIndex, Subscript};
+use crate::ir::{ARRAY_STORE, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE, Subscript};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
@@ -26,7 +26,7 @@ impl Binder<'_> {
         chain: &[AccessExpr],
         value: &ast::Expr,
     ) -> Result<Expr> {
-        let own = ColumnRef { levels_up: 0, range: RangeIndex(0), column: column.number };
+        let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
         let ty = self.base_type(column.ty);
         let base = before.unwrap_or_else(|| Expr::new(ExprKind::Column(own), ty));
         let around = std::mem::replace(&mut self.clause, Clause::Update);

@@ -4,15 +4,14 @@ use super::Binder;
 use super::coerce::place;
 use super::scope::{Clause, CteMeaning, Item, ItemColumn};
 use super::select::output_columns;
-use super::stored::Names;
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Expr, ExprKind, FromItem, JoinKind, Offset, RangeColumn, RangeEntry, RangeIndex, RangeKind};
+use super::stored::Naming;
+use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
+use crate::ir::{Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::join_alias;
-use crate::pgcatalog::virtual_named;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState, saga};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableSampleKind, TableWithJoins,
 };
@@ -74,8 +73,8 @@ impl Binder<'_> {
     }
 
     fn sample(&mut self, item: &FromItem, sample: &ast::TableSample, at: Offset) -> Result<()> {
-        let is_table = |level: &super::scope::Level, range: RangeIndex| {
-            matches!(level.query.ranges[range.0 as usize].kind, RangeKind::Table(_))
+        let is_table = |level: &super::scope::Level, range: FromIndex| {
+            matches!(level.query.ranges[range.0 as usize].kind, FromKind::Table(_))
         };
         let range = match item {
             FromItem::Range(range) if is_table(self.level(), *range) => *range,
@@ -122,21 +121,21 @@ impl Binder<'_> {
             && let Some(found) = self.cte_range(name, at)?
         {
             let (kind, columns) = found;
-            return self.named_range(RangeEntry { kind, alias: shown, columns }, None, alias);
+            return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
         }
         if parts.len() == 1 && self.params.finds_changed_rows(name) {
             return self.from_changed_rows(name, &shown, alias);
         }
         let table = virtual_named(parts);
-        let view = table.and_then(|table| saga::view(self.catalog, table.name));
+        let view = table.and_then(|table| sagas::view(self.catalog, table.name));
         if let Some(table) = table.filter(|_| view.is_none()) {
             let columns = table
                 .columns
                 .iter()
-                .map(|c| RangeColumn { name: c.name.to_string(), ty: c.ty, number: c.number })
+                .map(|c| FromColumn { name: c.name.to_string(), ty: c.ty, number: c.number })
                 .collect();
-            let kind = RangeKind::Virtual(table.oid);
-            return self.named_range(RangeEntry { kind, alias: shown, columns }, None, alias);
+            let kind = FromKind::Virtual(table.oid);
+            return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
         }
         let descriptor = view.map_or_else(|| self.relation_named(parts, at), Ok)?;
         let dotted = parts.join(".");
@@ -151,21 +150,21 @@ impl Binder<'_> {
                 };
                 if let Some(query) = some {
                     let columns = output_columns(&query);
-                    let kind = RangeKind::Subquery { query: Box::new(query), lateral: false };
-                    return self.named_range(RangeEntry { kind, alias: shown, columns }, None, alias);
+                    let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
+                    return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
                 }
-                let entry = RangeEntry { kind: RangeKind::Table(descriptor.clone()), alias: shown, columns };
+                let entry = FromEntry { kind: FromKind::Table(descriptor.clone()), alias: shown, columns };
                 self.named_range(entry, Some(descriptor.clone()), alias)
             }
             Descriptor::View(view) => {
                 let (kind, columns) = self.view(&dotted, view, &descriptor)?;
-                self.named_range(RangeEntry { kind, alias: shown, columns }, None, alias)
+                self.named_range(FromEntry { kind, alias: shown, columns }, None, alias)
             }
             Descriptor::Sequence(sequence) => {
                 let columns = [("last_value", Oid::INT8), ("log_cnt", Oid::INT8), ("is_called", Oid::BOOL)];
                 let columns = columns.map(|(name, ty)| (name.to_owned(), self.ty(ty)));
-                let (kind, columns) = (RangeKind::Virtual(sequence.oid), numbered(&columns));
-                self.named_range(RangeEntry { kind, alias: shown, columns }, None, alias)
+                let (kind, columns) = (FromKind::Virtual(sequence.oid), numbered(&columns));
+                self.named_range(FromEntry { kind, alias: shown, columns }, None, alias)
             }
             Descriptor::Index(_) => {
                 let message = format!("\"{name}\" is an index");
@@ -182,7 +181,7 @@ impl Binder<'_> {
     /// 55000 for a materialized view without rows of its own yet; a new view may still name it.
     fn refuse_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
         let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
-        if !is_empty || matches!(self.names, Names::Noted(_) | Names::Shown) {
+        if !is_empty || matches!(self.names, Naming::Noted(_) | Naming::Shown) {
             return Ok(());
         }
         let message = format!("materialized view \"{}\" has not been populated", table.name);
@@ -191,7 +190,7 @@ impl Binder<'_> {
     }
 
     /// The CTE of that name, nearest first.
-    fn cte_range(&self, name: &str, at: Offset) -> Result<Option<(RangeKind, Vec<RangeColumn>)>> {
+    fn cte_range(&self, name: &str, at: Offset) -> Result<Option<(FromKind, Vec<FromColumn>)>> {
         let levels = self.levels.iter().rev().enumerate();
         let mut found = levels
             .filter_map(|(up, level)| Some((up as u16, level.ctes.iter().rev().find(|c| c.name == name)?)));
@@ -203,7 +202,7 @@ impl Binder<'_> {
             refuse(SqlState::INVALID_RECURSION, message)
         };
         let kind = match cte.meaning {
-            CteMeaning::Rows => RangeKind::Cte { levels_up, index },
+            CteMeaning::Rows => FromKind::Cte { levels_up, index },
             CteMeaning::Working => {
                 if let Some(place) = self.working_in {
                     return misplaced(&format!("within {place}"));
@@ -211,7 +210,7 @@ impl Binder<'_> {
                 if cte.references.replace(1) > 0 {
                     return misplaced("more than once");
                 }
-                RangeKind::WorkTable { levels_up, index }
+                FromKind::WorkTable { levels_up, index }
             }
             CteMeaning::TooEarly => return misplaced("within its non-recursive term"),
             CteMeaning::NotRecursive => {
@@ -244,7 +243,7 @@ impl Binder<'_> {
     /// Adds a range under its alias, with the alias's column names.
     pub(super) fn named_range(
         &mut self,
-        mut entry: RangeEntry,
+        mut entry: FromEntry,
         table: Option<std::sync::Arc<Descriptor>>,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
@@ -279,8 +278,8 @@ impl Binder<'_> {
         let mut query = query?;
         self.finish_unknown_targets(&mut query);
         let columns = output_columns(&query);
-        let kind = RangeKind::Subquery { query: Box::new(query), lateral };
-        self.named_range(RangeEntry { kind, alias: named.name.value.clone(), columns }, None, alias)
+        let kind = FromKind::Subquery { query: Box::new(query), lateral };
+        self.named_range(FromEntry { kind, alias: named.name.value.clone(), columns }, None, alias)
     }
 
     /// Takes the level's items from `from` on out of sight; gives those that were in it.
@@ -384,7 +383,7 @@ impl Binder<'_> {
         start: usize,
         middle: usize,
         names: &[(String, Offset)],
-    ) -> Result<(Option<Expr>, Option<RangeIndex>)> {
+    ) -> Result<(Option<Expr>, Option<FromIndex>)> {
         let mut conditions = Vec::with_capacity(names.len());
         let mut merged: Vec<ItemColumn> = Vec::new();
         let end = self.level().items.len();
@@ -447,17 +446,17 @@ impl Binder<'_> {
         }
     }
 
-    fn join_range(&mut self, alias: String, columns: Vec<ItemColumn>, named: bool) -> RangeIndex {
+    fn join_range(&mut self, alias: String, columns: Vec<ItemColumn>, named: bool) -> FromIndex {
         let level = self.level();
-        let range = RangeIndex(level.query.ranges.len() as u32);
-        let shown = columns.iter().enumerate().map(|(i, c)| RangeColumn {
+        let range = FromIndex(level.query.ranges.len() as u32);
+        let shown = columns.iter().enumerate().map(|(i, c)| FromColumn {
             name: c.name.clone(),
             ty: c.expr.ty,
             number: i as i16 + 1,
         });
         let merged = columns.iter().map(|c| c.expr.clone()).collect();
         let entry =
-            RangeEntry { kind: RangeKind::Join { merged }, alias: alias.clone(), columns: shown.collect() };
+            FromEntry { kind: FromKind::Join { merged }, alias: alias.clone(), columns: shown.collect() };
         level.query.ranges.push(entry);
         level.items.push(Item {
             alias,
@@ -495,12 +494,12 @@ impl Binder<'_> {
     }
 }
 
-pub(super) fn numbered(columns: &[(String, TypeRef)]) -> Vec<RangeColumn> {
+pub(super) fn numbered(columns: &[(String, TypeRef)]) -> Vec<FromColumn> {
     let columns = columns.iter().enumerate();
-    columns.map(|(i, (name, ty))| RangeColumn { name: name.clone(), ty: *ty, number: i as i16 + 1 }).collect()
+    columns.map(|(i, (name, ty))| FromColumn { name: name.clone(), ty: *ty, number: i as i16 + 1 }).collect()
 }
 
-fn rename_columns(entry: &mut RangeEntry, alias: &TableAlias) -> Result<()> {
+fn rename_columns(entry: &mut FromEntry, alias: &TableAlias) -> Result<()> {
     if alias.columns.len() > entry.columns.len() {
         let message = format!(
             "table \"{}\" has {} columns available but {} columns specified",

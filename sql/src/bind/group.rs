@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::scope::Clause;
 use super::walk::{children, find, same};
 use crate::catalog::Descriptor;
-use crate::ir::{ColumnRef, Expr, ExprKind, Query, RangeKind};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromKind, Query};
 use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
@@ -139,7 +139,7 @@ impl Binder<'_> {
         let has_aggregates = self.level().has_aggregates;
         let query = &self.level().query;
         check_grouping_calls(query)?;
-        if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, RangeKind::WorkTable { .. })) {
+        if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, FromKind::WorkTable { .. })) {
             let message = "aggregate functions are not allowed in a recursive query's recursive term";
             let is_aggregate = |e: &Expr| matches!(e.kind, ExprKind::Aggregate(_));
             let at = query.targets.iter().find_map(|t| find(&t.expr, &is_aggregate)).and_then(|e| e.at);
@@ -244,7 +244,7 @@ fn depends_on_groups(column: ColumnRef, query: &Query) -> bool {
     if query.grouping_sets.is_some() {
         return false;
     }
-    let Some(RangeKind::Table(table)) = query.ranges.get(column.range.0 as usize).map(|r| &r.kind) else {
+    let Some(FromKind::Table(table)) = query.ranges.get(column.range.0 as usize).map(|r| &r.kind) else {
         return false;
     };
     let Descriptor::Table(table) = &**table else { return false };

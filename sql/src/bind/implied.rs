@@ -2,17 +2,17 @@
 //! every row that the query wants.
 
 use super::walk::same_over;
-use crate::ir::{Expr, ExprKind, RangeIndex};
+use crate::ir::{Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
 use crate::types;
 
 /// `predicate` is over range 0, `conditions` over `range`.
-pub(crate) fn is_implied(predicate: &Expr, conditions: &[&Expr], range: RangeIndex) -> bool {
+pub(crate) fn is_implied(predicate: &Expr, conditions: &[&Expr], range: FromIndex) -> bool {
     let guaranteed = |part: &&Expr| conditions.iter().any(|c| implies(c, part, range));
     conjuncts_of(predicate).iter().all(guaranteed)
 }
 
-fn implies(condition: &Expr, part: &Expr, range: RangeIndex) -> bool {
+fn implies(condition: &Expr, part: &Expr, range: FromIndex) -> bool {
     if same_over(condition, part, range) {
         return true;
     }

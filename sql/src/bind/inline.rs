@@ -11,12 +11,12 @@ use crate::catalog::{FunctionArg, FunctionDescriptor};
 use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Query, Subquery, SubqueryId, SubqueryKind, rewrite,
 };
-use crate::parse::{self, Body};
+use crate::parse::{self, Body, only_value};
 use crate::privilege::Object;
 use crate::registry::{CastContext, Registry, Volatility};
 use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
-use crate::{Oid, Result, plpgsql};
+use crate::{Oid, Result};
 
 /// Levels and nodes of an expression with bodies in the places of calls. A body that reads its argument twice doubles
 /// it.
@@ -131,9 +131,7 @@ fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     Ok(match function.language {
         FunctionLanguage::Sql => Some(function.body.clone()),
         FunctionLanguage::Internal => None,
-        FunctionLanguage::PlPgSql => {
-            plpgsql::only_value(&function.body)?.map(|value| format!("SELECT {value}"))
-        }
+        FunctionLanguage::PlPgSql => only_value(&function.body)?.map(|value| format!("SELECT {value}")),
     })
 }
 

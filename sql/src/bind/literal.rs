@@ -2,6 +2,7 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::names::Names;
 use crate::ir::{CastKind, Expr, ExprKind, Offset};
 use crate::types::scalar::is_reg;
 use crate::types::{Datum, TypeRef};
@@ -62,7 +63,7 @@ impl Binder<'_> {
         if self.is_user_defined(to) {
             if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
                 // A text that is no value is refused here, where its place is known.
-                let names = crate::pgcatalog::Names { catalog: self.catalog, session: self.session };
+                let names = Names { catalog: self.catalog, session: self.session };
                 let io = crate::types::Io { fmt: &self.session.format, lookup: &names, now: None };
                 io.input(ty, text).map_err(|e| place(e, at))?;
             }

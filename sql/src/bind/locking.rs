@@ -3,7 +3,7 @@
 use super::Binder;
 use super::coerce::place;
 use crate::ir::{
-    Distinct, Expr, ExprKind, FromItem, JoinKind, LockWait, Query, RangeIndex, RangeKind, RowLock,
+    Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, LockWait, Query, RowLock,
 };
 use crate::parse::{LockName, read_locking};
 use crate::words::LockStrength;
@@ -35,7 +35,7 @@ impl Binder<'_> {
     }
 
     /// The FROM item that a name after OF means.
-    fn lock_target(&mut self, target: &LockName, strength: LockStrength) -> Result<RangeIndex> {
+    fn lock_target(&mut self, target: &LockName, strength: LockStrength) -> Result<FromIndex> {
         let (clause, at) = (strength.clause(), target.at);
         let fail = |code, message: String| Err(place(SqlError::new(code, message), at));
         if target.qualified {
@@ -47,11 +47,11 @@ impl Binder<'_> {
             return fail(SqlState::UNDEFINED_TABLE, message);
         };
         let refused = match &self.level().query.ranges[range.0 as usize].kind {
-            RangeKind::Table(_) | RangeKind::Virtual(_) | RangeKind::Subquery { .. } => return Ok(range),
-            RangeKind::Join { .. } => "a join",
-            RangeKind::Functions { .. } => "a function",
-            RangeKind::Values(_) => "VALUES",
-            RangeKind::Cte { .. } | RangeKind::WorkTable { .. } | RangeKind::Given(_) => "a WITH query",
+            FromKind::Table(_) | FromKind::Virtual(_) | FromKind::Subquery { .. } => return Ok(range),
+            FromKind::Join { .. } => "a join",
+            FromKind::Functions { .. } => "a function",
+            FromKind::Values(_) => "VALUES",
+            FromKind::Cte { .. } | FromKind::WorkTable { .. } | FromKind::Given(_) => "a WITH query",
         };
         fail(SqlState::FEATURE_NOT_SUPPORTED, format!("{clause} cannot be applied to {refused}"))
     }
@@ -92,14 +92,14 @@ fn check_lockable(query: &Query, strength: LockStrength) -> Result<()> {
     Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
 }
 
-fn all_ranges(query: &Query) -> Vec<RangeIndex> {
-    let lockable = |kind: &RangeKind| matches!(kind, RangeKind::Table(_) | RangeKind::Subquery { .. });
+fn all_ranges(query: &Query) -> Vec<FromIndex> {
+    let lockable = |kind: &FromKind| matches!(kind, FromKind::Table(_) | FromKind::Subquery { .. });
     let ranges = query.ranges.iter().enumerate().filter(|(_, entry)| lockable(&entry.kind));
-    ranges.map(|(at, _)| RangeIndex(at as u32)).collect()
+    ranges.map(|(at, _)| FromIndex(at as u32)).collect()
 }
 
 /// Notes the lock; a subquery hands it on to all its tables. Of two clauses the stronger one counts.
-fn lock(query: &mut Query, range: RangeIndex, strength: LockStrength, wait: LockWait) -> Result<()> {
+fn lock(query: &mut Query, range: FromIndex, strength: LockStrength, wait: LockWait) -> Result<()> {
     match query.locking.iter_mut().find(|lock| lock.range == range) {
         Some(known) => {
             known.strength = known.strength.max(strength);
@@ -107,7 +107,7 @@ fn lock(query: &mut Query, range: RangeIndex, strength: LockStrength, wait: Lock
         }
         None => query.locking.push(RowLock { range, strength, wait }),
     }
-    if let RangeKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind {
+    if let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind {
         check_lockable(inner, strength)?;
         all_ranges(inner).into_iter().try_for_each(|range| lock(inner, range, strength, wait))?;
     }
@@ -128,7 +128,7 @@ fn check_nullable(query: &Query) -> Result<()> {
     }
 }
 
-fn collect_nullable(item: &FromItem, nullable: bool, out: &mut Vec<RangeIndex>) {
+fn collect_nullable(item: &FromItem, nullable: bool, out: &mut Vec<FromIndex>) {
     match item {
         FromItem::Range(range) if nullable => out.push(*range),
         FromItem::Range(_) => {}

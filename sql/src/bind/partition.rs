@@ -5,7 +5,7 @@ use super::security::some_rows;
 use super::updatable::Command;
 use super::{Binder, Kept, bind_stored_condition};
 use crate::catalog::{CatalogSnapshot, Descriptor, Partition, TableDescriptor};
-use crate::ir::{Expr, Query, RangeColumn, RowCheck, RowRule};
+use crate::ir::{Expr, FromColumn, Query, RowCheck, RowRule};
 use crate::{Result, SqlError};
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ impl Binder<'_> {
     pub(super) fn partition_rows(
         &self,
         descriptor: &Arc<Descriptor>,
-        columns: &[RangeColumn],
+        columns: &[FromColumn],
     ) -> Result<Option<Query>> {
         let Descriptor::Table(table) = &**descriptor else { return Ok(None) };
         let Some(partition) = &table.partition else { return Ok(None) };

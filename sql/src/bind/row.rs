@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::collation::output_type;
 use super::membership::join;
 use super::row_key::record_of;
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, Offset, RangeKind, RowCompareOp, Subscript};
+use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, RowCompareOp, Subscript};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
@@ -252,8 +252,8 @@ impl Binder<'_> {
                 let level = self.levels.len().checked_sub(1 + usize::from(c.levels_up))?;
                 let entry = self.levels[level].query.ranges.get(c.range.0 as usize)?;
                 let query = match &entry.kind {
-                    RangeKind::Subquery { query, .. } => query,
-                    RangeKind::Cte { levels_up, index } => {
+                    FromKind::Subquery { query, .. } => query,
+                    FromKind::Cte { levels_up, index } => {
                         let around = &self.levels[level.checked_sub(usize::from(*levels_up))?].query;
                         let CteBody::Query(query) = &around.ctes.get(*index as usize)?.body else {
                             return None;

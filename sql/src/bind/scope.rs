@@ -3,12 +3,10 @@
 use super::Binder;
 use super::coerce::place;
 use super::row_key::record_of;
-use crate::catalog::Descriptor;
-use crate::ir::{ColumnRef, Expr, ExprKind, Offset, Query, RangeEntry, RangeIndex, RangeKind};
+use crate::catalog::{Descriptor, virtual_named, virtual_table_by_oid};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Offset, Query};
 use crate::oid::derived::row_type;
 use crate::parse::lexer::offset_of;
-use crate::pgcatalog::{virtual_named, virtual_table_by_oid};
-use crate::plpgsql::not_assigned;
 use crate::privilege::object::{denied, require_schema};
 use crate::types::{TypeRef, record};
 use crate::words::{ObjectKind, Privileges};
@@ -141,7 +139,7 @@ pub(super) enum CteMeaning {
 /// Something that FROM shows under a name.
 pub(super) struct Item {
     pub(super) alias: String,
-    pub(super) range: RangeIndex,
+    pub(super) range: FromIndex,
     pub(super) columns: Vec<ItemColumn>,
     /// Its columns are found without qualification (a merged join hides its sides' columns).
     pub(super) columns_visible: bool,
@@ -195,9 +193,9 @@ impl Binder<'_> {
     }
 
     /// Adds a range to the level, and its item; gives its index.
-    pub(super) fn add_range(&mut self, entry: RangeEntry, table: Option<Arc<Descriptor>>) -> RangeIndex {
+    pub(super) fn add_range(&mut self, entry: FromEntry, table: Option<Arc<Descriptor>>) -> FromIndex {
         let level = self.level();
-        let range = RangeIndex(level.query.ranges.len() as u32);
+        let range = FromIndex(level.query.ranges.len() as u32);
         let columns = entry
             .columns
             .iter()
@@ -206,7 +204,7 @@ impl Binder<'_> {
                 ItemColumn { name: c.name.clone(), expr: Expr::new(ExprKind::Column(column), c.ty) }
             })
             .collect();
-        let has_system_columns = table.is_some() || matches!(entry.kind, RangeKind::Virtual(_));
+        let has_system_columns = table.is_some() || matches!(entry.kind, FromKind::Virtual(_));
         level.items.push(Item {
             alias: entry.alias.clone(),
             range,
@@ -228,14 +226,14 @@ impl Binder<'_> {
         descriptor: &Arc<Descriptor>,
         alias: String,
         visible: bool,
-    ) -> Result<RangeIndex> {
+    ) -> Result<FromIndex> {
         let Descriptor::Table(table) = &**descriptor else {
             return Err(SqlError::internal("not a table"));
         };
         let mut columns = self.table_columns("", table);
         self.order_as_viewed(&mut columns, |column| column.number);
         self.view_order.clear();
-        let entry = RangeEntry { kind: RangeKind::Table(descriptor.clone()), alias, columns };
+        let entry = FromEntry { kind: FromKind::Table(descriptor.clone()), alias, columns };
         let range = self.add_range(entry, Some(descriptor.clone()));
         if let Some(item) = self.level().items.last_mut() {
             item.columns_visible = visible;
@@ -331,7 +329,7 @@ impl Binder<'_> {
         let item = &level.items[item];
         // A function that gives plain values has no rows of its own.
         let plain = match level.query.ranges.get(item.range.0 as usize).map(|range| &range.kind) {
-            Some(RangeKind::Functions { calls, ordinality: false }) => !calls.iter().any(|f| f.spread),
+            Some(FromKind::Functions { calls, ordinality: false }) => !calls.iter().any(|f| f.spread),
             _ => false,
         };
         if let ([only], true) = (item.columns.as_slice(), plain) {
@@ -376,7 +374,7 @@ impl Binder<'_> {
         let level = &self.levels[self.levels.len() - 1 - up];
         let item = &level.items[item];
         let of_range = match level.query.ranges.get(item.range.0 as usize).map(|range| &range.kind) {
-            Some(RangeKind::Virtual(oid)) => virtual_table_by_oid(*oid).map(|table| table.schema),
+            Some(FromKind::Virtual(oid)) => virtual_table_by_oid(*oid).map(|table| table.schema),
             _ => None,
         };
         let found = item.table.as_ref().and_then(|table| table.schema()).or(of_range);
@@ -506,4 +504,11 @@ pub(super) fn shift(expr: &Expr, up: u16) -> Expr {
         other => other.clone(),
     };
     Expr { kind, ty: expr.ty, at: expr.at }
+}
+
+/// 55000 for a field of a record that has none yet.
+pub(crate) fn not_assigned(name: &str) -> SqlError {
+    let message = format!("record \"{name}\" is not assigned yet");
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail("The tuple structure of a not-yet-assigned record is indeterminate.")
 }

@@ -5,29 +5,21 @@
 
 use super::dml::Parts;
 use super::scope::Clause;
-use super::stored::Names;
+use super::stored::Naming;
 use super::{BindContext, Binder, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
+use crate::info::SessionInfo;
 use crate::ir::{
-    ColumnRef, ConflictAction, Expr, ExprKind, FromItem, ModifyKind, Query, RangeColumn, RangeEntry,
-    RangeIndex, RangeKind, RowCheck, RowRule, Target,
+    ColumnRef, ConflictAction, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
+    ModifyKind, Query, RowCheck, RowRule, Target,
 };
-use crate::privilege::member::{has_rights_of, is_superuser};
-use crate::session::SessionInfo;
+use crate::privilege::is_subject;
+use crate::privilege::member::has_rights_of;
 use crate::types::{Datum, TypeRef};
 use crate::words::PolicyCommand;
 use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
-
-/// Whether the policies of a table apply to a role.
-pub(crate) fn is_subject(catalog: &CatalogSnapshot, role: Oid, table: &TableDescriptor) -> bool {
-    let security = &table.row_security;
-    security.enabled
-        && !is_superuser(catalog, role)
-        && !catalog.role_by_oid(role).is_some_and(|role| role.bypass_rls)
-        && (security.forced || !has_rights_of(catalog, role, table.owner))
-}
 
 /// Binds a condition of a policy, over its table as range 0.
 pub(crate) fn bind_policy(
@@ -46,9 +38,9 @@ pub(crate) fn names_in_policy(
     text: &str,
 ) -> Result<StoredQuery> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
-    binder.names = Names::Noted(RefCell::default());
+    binder.names = Naming::Noted(RefCell::default());
     over_row(binder, table, text).and_then(|(binder, _)| match binder.names {
-        Names::Noted(noted) => Ok(noted.into_inner()),
+        Naming::Noted(noted) => Ok(noted.into_inner()),
         _ => Err(SqlError::internal("names not noted")),
     })
 }
@@ -69,7 +61,7 @@ fn condition(
     let path = [table.schema, Oid::PUBLIC];
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &path, session, &mut params, text);
-    binder.names = Names::Kept(relations);
+    binder.names = Naming::Kept(relations);
     binder.role = role;
     binder.guarded = guarded.to_vec();
     over_row(binder, table, text).map(|(_, condition)| condition)
@@ -149,7 +141,7 @@ impl Binder<'_> {
     pub(super) fn allowed_rows(
         &self,
         descriptor: &Arc<Descriptor>,
-        columns: &[RangeColumn],
+        columns: &[FromColumn],
     ) -> Result<Option<Query>> {
         let Descriptor::Table(table) = &**descriptor else { return Ok(None) };
         if !is_subject(self.catalog, self.role, table) {
@@ -221,7 +213,7 @@ impl Binder<'_> {
 
 /// Whether an expression is a column of the row to change, seen from `depth` queries further in.
 fn is_target(e: &Expr, depth: u16) -> bool {
-    matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && c.range == RangeIndex(0))
+    matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && c.range == FromIndex(0))
 }
 
 /// Whether an expression reads the row to change, in its subqueries too.
@@ -239,21 +231,16 @@ fn reads_target(expr: &Expr) -> bool {
 }
 
 /// The query of some rows of a table; their columns come from `origin`.
-pub(super) fn some_rows(
-    table: &Arc<Descriptor>,
-    origin: Oid,
-    columns: &[RangeColumn],
-    filter: Expr,
-) -> Query {
-    let range = RangeIndex(0);
-    let target = |column: &RangeColumn| {
+pub(super) fn some_rows(table: &Arc<Descriptor>, origin: Oid, columns: &[FromColumn], filter: Expr) -> Query {
+    let range = FromIndex(0);
+    let target = |column: &FromColumn| {
         let own = ColumnRef { levels_up: 0, range, column: column.number };
         let expr = Expr::new(ExprKind::Column(own), column.ty);
         Target { expr, name: column.name.clone(), origin: Some((origin, column.number)), junk: false }
     };
-    let kind = RangeKind::Table(table.clone());
+    let kind = FromKind::Table(table.clone());
     Query {
-        ranges: vec![RangeEntry { kind, alias: table.name().to_owned(), columns: columns.to_vec() }],
+        ranges: vec![FromEntry { kind, alias: table.name().to_owned(), columns: columns.to_vec() }],
         from: vec![FromItem::Range(range)],
         filter: Some(filter),
         targets: columns.iter().map(target).collect(),

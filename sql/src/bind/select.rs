@@ -7,8 +7,8 @@ use super::locking::refuse_on_values;
 use super::scope::Clause;
 use super::walk::same;
 use crate::ir::{
-    ColumnRef, CteBody, Distinct, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind,
-    SetOp, SetOpKind, Target,
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, SetOp,
+    SetOpKind, Target,
 };
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
@@ -76,8 +76,8 @@ impl Binder<'_> {
         let mut query = self.query(inner)?;
         self.finish_unknown_targets(&mut query);
         let columns = output_columns(&query);
-        let kind = RangeKind::Subquery { query: Box::new(query), lateral: false };
-        let range = self.add_range(RangeEntry { kind, alias: "*SELECT*".into(), columns }, None);
+        let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
+        let range = self.add_range(FromEntry { kind, alias: "*SELECT*".into(), columns }, None);
         self.level().query.from.push(crate::ir::FromItem::Range(range));
         self.star_targets(None)
     }
@@ -176,12 +176,12 @@ impl Binder<'_> {
         let place = usize::try_from(c.column - 1).ok();
         let of = |query: &Query| query.targets.get(place?)?.origin;
         match &self.levels[level].query.ranges.get(c.range.0 as usize)?.kind {
-            RangeKind::Table(table) => Some((table.oid(), c.column)),
-            RangeKind::Virtual(oid) => Some((*oid, c.column)),
-            RangeKind::Subquery { query, .. } => {
+            FromKind::Table(table) => Some((table.oid(), c.column)),
+            FromKind::Virtual(oid) => Some((*oid, c.column)),
+            FromKind::Subquery { query, .. } => {
                 query.view.as_ref().map_or_else(|| of(query), |view| Some((view.oid(), c.column)))
             }
-            RangeKind::Cte { levels_up, index } => {
+            FromKind::Cte { levels_up, index } => {
                 let around = &self.levels[level.checked_sub(usize::from(*levels_up))?].query;
                 match &around.ctes.get(*index as usize)?.body {
                     CteBody::Query(query) => of(query),
@@ -316,9 +316,9 @@ impl Binder<'_> {
             for (row, value) in rows.iter_mut().zip(column) {
                 row[i] = value;
             }
-            columns.push(RangeColumn { name: format!("column{}", i + 1), ty, number: i as i16 + 1 });
+            columns.push(FromColumn { name: format!("column{}", i + 1), ty, number: i as i16 + 1 });
         }
-        let entry = RangeEntry { kind: RangeKind::Values(rows), alias: "*VALUES*".into(), columns };
+        let entry = FromEntry { kind: FromKind::Values(rows), alias: "*VALUES*".into(), columns };
         let range = self.add_range(entry, None);
         self.level().query.from.push(crate::ir::FromItem::Range(range));
         self.star_targets(None)
@@ -437,18 +437,18 @@ fn all_fields(tree: &ast::Expr) -> Option<ast::Expr> {
 
 /// Column `index` (from 0) of a set operation's result.
 fn output_column(index: usize, ty: TypeRef) -> Expr {
-    let column = ColumnRef { levels_up: 0, range: RangeIndex(0), column: index as i16 + 1 };
+    let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: index as i16 + 1 };
     Expr::new(ExprKind::Column(column), ty)
 }
 
 /// A query's output as columns of a range.
-pub(super) fn output_columns(query: &Query) -> Vec<RangeColumn> {
+pub(super) fn output_columns(query: &Query) -> Vec<FromColumn> {
     target_columns(&query.targets)
 }
 
-pub(super) fn target_columns(targets: &[Target]) -> Vec<RangeColumn> {
+pub(super) fn target_columns(targets: &[Target]) -> Vec<FromColumn> {
     let visible = targets.iter().filter(|t| !t.junk).enumerate();
     visible
-        .map(|(i, t)| RangeColumn { name: t.name.clone(), ty: output_type(&t.expr), number: i as i16 + 1 })
+        .map(|(i, t)| FromColumn { name: t.name.clone(), ty: output_type(&t.expr), number: i as i16 + 1 })
         .collect()
 }

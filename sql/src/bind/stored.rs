@@ -3,33 +3,19 @@
 
 use super::select::output_columns;
 use super::{BindContext, Binder};
+use crate::catalog::kept_text::KEPT_FUNCTION;
 use crate::catalog::{
     Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
-use crate::ir::{Bound, CteBody, Expr, ExprKind, Offset, Query, RangeColumn, RangeEntry, RangeKind};
+use crate::ir::{Bound, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromKind, Offset, Query};
 use crate::parse::{self, Body, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// What the name begins with by which a definition calls a function of the user; its OID follows. The function may get
-/// another name, and search paths do not count.
-const KEPT_FUNCTION: &str = "function ";
-
-/// A function's name in the text of a definition.
-pub(crate) fn kept_function(function: Oid) -> String {
-    format!("pg_catalog.\"{KEPT_FUNCTION}{function}\"")
-}
-
-/// The user's functions that the text of a definition calls.
-pub(crate) fn functions_kept(text: &str) -> impl Iterator<Item = Oid> {
-    let behind = text.split(KEPT_FUNCTION).skip(1);
-    behind.filter_map(|rest| rest.split_once('"')?.0.parse().ok().map(Oid))
-}
-
 /// How the names of relations and types in a text are understood.
 #[derive(Default)]
-pub(super) enum Names<'a> {
+pub(super) enum Naming<'a> {
     /// As the catalog and the search path have them.
     #[default]
     Current,
@@ -51,7 +37,7 @@ pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Q
     let params = &mut *cx.params;
     parse::with_deep_stack(statement.nesting, || {
         let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
-        binder.names = Names::Noted(RefCell::default());
+        binder.names = Naming::Noted(RefCell::default());
         let Bound::Query(query) = binder.statement(tree)? else {
             return Err(SqlError::not_built("a view of this statement"));
         };
@@ -59,7 +45,7 @@ pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Q
             let message = "views must not contain data-modifying statements in WITH";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        let Names::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
+        let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
         let mut stored = noted.into_inner();
         stored.text = statement.text[statement.range.clone()].to_owned();
         stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
@@ -89,7 +75,7 @@ impl<'a> Binder<'a> {
         };
         let mut inner =
             Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
-        inner.names = Names::Stored(stored);
+        inner.names = Naming::Stored(stored);
         inner.role = self.role;
         inner.guarded.clone_from(&self.guarded);
         match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
@@ -118,7 +104,7 @@ impl<'a> Binder<'a> {
         name: &str,
         view: &ViewDescriptor,
         descriptor: &Arc<Descriptor>,
-    ) -> Result<(RangeKind, Vec<RangeColumn>)> {
+    ) -> Result<(FromKind, Vec<FromColumn>)> {
         let mut query = self.as_owner(view)?;
         query.view = Some(descriptor.clone());
         let mut columns = output_columns(&query);
@@ -128,12 +114,12 @@ impl<'a> Binder<'a> {
         if let Some(as_then) = self.stored_relation(name) {
             columns = renamed(columns, as_then);
         }
-        Ok((RangeKind::Subquery { query: Box::new(query), lateral: false }, columns))
+        Ok((FromKind::Subquery { query: Box::new(query), lateral: false }, columns))
     }
 
     /// The columns that a table shows under a name.
-    pub(super) fn table_columns(&self, name: &str, table: &TableDescriptor) -> Vec<RangeColumn> {
-        let live = table.live_columns().map(|c| RangeColumn {
+    pub(super) fn table_columns(&self, name: &str, table: &TableDescriptor) -> Vec<FromColumn> {
+        let live = table.live_columns().map(|c| FromColumn {
             name: c.name.clone(),
             ty: self.base_type(c.ty),
             number: c.number,
@@ -146,8 +132,8 @@ impl<'a> Binder<'a> {
 
     fn stored_relation(&self, name: &str) -> Option<&'a StoredRelation> {
         let relations = match self.names {
-            Names::Stored(stored) => &stored.relations[..],
-            Names::Kept(relations) => relations,
+            Naming::Stored(stored) => &stored.relations[..],
+            Naming::Kept(relations) => relations,
             _ => return None,
         };
         relations.iter().find(|relation| relation.name == name)
@@ -160,14 +146,14 @@ impl<'a> Binder<'a> {
 
     pub(super) fn stored_type(&self, name: &str) -> Option<Oid> {
         match self.names {
-            Names::Stored(stored) => stored.types.iter().find(|(n, _)| n == name).map(|(_, oid)| *oid),
+            Naming::Stored(stored) => stored.types.iter().find(|(n, _)| n == name).map(|(_, oid)| *oid),
             _ => None,
         }
     }
 
     /// Writes down what a relation's name means, where that is asked for.
     pub(super) fn note_relation(&self, name: &str, descriptor: &Descriptor) {
-        let Names::Noted(noted) = &self.names else { return };
+        let Naming::Noted(noted) = &self.names else { return };
         let columns = match descriptor {
             Descriptor::Table(table) => table.live_columns().map(|c| (c.number, c.name.clone())).collect(),
             Descriptor::View(view) => view.columns.iter().map(|c| (c.number, c.name.clone())).collect(),
@@ -182,7 +168,7 @@ impl<'a> Binder<'a> {
 
     /// The function that the call at a place meant when it was written down.
     pub(super) fn stored_function(&self, at: Offset) -> Option<&'a FunctionDescriptor> {
-        let Names::Stored(stored) = self.names else { return None };
+        let Naming::Stored(stored) = self.names else { return None };
         let (_, oid) = stored.functions.iter().find(|(place, _)| Some(*place) == at)?;
         self.catalog.function(*oid)
     }
@@ -191,18 +177,18 @@ impl<'a> Binder<'a> {
     pub(super) fn kept_function(&self, name: &str) -> Option<&'a FunctionDescriptor> {
         let oid = name
             .strip_prefix(KEPT_FUNCTION)
-            .filter(|_| self.is_kept() || matches!(self.names, Names::Noted(_)))?;
+            .filter(|_| self.is_kept() || matches!(self.names, Naming::Noted(_)))?;
         self.catalog.function(Oid(oid.parse().ok()?))
     }
 
     /// Whether the text is that of a definition. What it calls was settled when it was made: a name that stands in it now is
     /// one of PostgreSQL's own, and nobody takes it over with a function that fits better.
     pub(super) fn is_kept(&self) -> bool {
-        matches!(self.names, Names::Stored(_) | Names::Kept(_) | Names::Shown)
+        matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown)
     }
 
     pub(super) fn note_function(&self, at: Offset, oid: Oid) {
-        if let (Names::Noted(noted), Some(at)) = (&self.names, at) {
+        if let (Naming::Noted(noted), Some(at)) = (&self.names, at) {
             noted.borrow_mut().functions.push((at, oid));
         }
     }
@@ -210,14 +196,14 @@ impl<'a> Binder<'a> {
     /// The user's cast between two types. A view knows only those that it was made with.
     pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
         self.catalog.cast(from, to).filter(|cast| match self.names {
-            Names::Stored(stored) => stored.types.iter().any(|(_, noted)| *noted == cast.oid),
+            Naming::Stored(stored) => stored.types.iter().any(|(_, noted)| *noted == cast.oid),
             _ => true,
         })
     }
 
     pub(super) fn note_cast(&self, from: Oid, to: Oid) {
         let of_elements = || self.catalog.cast(self.element_of(from)?, self.element_of(to)?);
-        if matches!(self.names, Names::Noted(_))
+        if matches!(self.names, Naming::Noted(_))
             && let Some(cast) = self.catalog.cast(from, to).or_else(of_elements)
         {
             self.note_type(&format!("CAST {}", cast.oid), cast.oid);
@@ -225,7 +211,7 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn note_type(&self, name: &str, oid: Oid) {
-        let Names::Noted(noted) = &self.names else { return };
+        let Naming::Noted(noted) = &self.names else { return };
         let mut noted = noted.borrow_mut();
         if !noted.types.iter().any(|(n, _)| n == name) {
             noted.types.push((name.to_owned(), oid));
@@ -234,10 +220,10 @@ impl<'a> Binder<'a> {
 }
 
 /// The columns that a relation had then, under their names of then.
-fn renamed(columns: Vec<RangeColumn>, as_then: &StoredRelation) -> Vec<RangeColumn> {
-    let then = |column: RangeColumn| {
+fn renamed(columns: Vec<FromColumn>, as_then: &StoredRelation) -> Vec<FromColumn> {
+    let then = |column: FromColumn| {
         let (_, name) = as_then.columns.iter().find(|(number, _)| *number == column.number)?;
-        Some(RangeColumn { name: name.clone(), ..column })
+        Some(FromColumn { name: name.clone(), ..column })
     };
     columns.into_iter().filter_map(then).collect()
 }
@@ -250,7 +236,7 @@ pub(super) fn gone(name: &str) -> SqlError {
 /// The table columns that a query reads, at all its levels.
 fn columns_read(query: &Query) -> Vec<(Oid, i16)> {
     // The ranges of the queries around the one in hand, and its own.
-    let mut levels: Vec<&[RangeEntry]> = vec![];
+    let mut levels: Vec<&[FromEntry]> = vec![];
     let mut columns = vec![];
     query.for_each_query(0, &mut |query, depth| {
         let depth = usize::from(depth);
@@ -260,7 +246,7 @@ fn columns_read(query: &Query) -> Vec<(Oid, i16)> {
             let ExprKind::Column(c) = &e.kind else { return };
             let level = depth.checked_sub(usize::from(c.levels_up)).and_then(|level| levels.get(level));
             let entry = level.and_then(|ranges| ranges.get(c.range.0 as usize));
-            if let Some(RangeKind::Table(table)) = entry.map(|entry| &entry.kind) {
+            if let Some(FromKind::Table(table)) = entry.map(|entry| &entry.kind) {
                 columns.push((table.oid(), c.column));
             }
         };

@@ -7,7 +7,7 @@ use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
 use crate::catalog::{Column, TableDescriptor};
-use crate::ir::{ColumnRef, Expr, ExprKind, InsertSource, Offset, RangeIndex};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, InsertSource, Offset};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
@@ -48,7 +48,7 @@ impl Binder<'_> {
         let old = match before {
             Some(at) => set.remove(at).1,
             None => {
-                let own = ColumnRef { levels_up: 0, range: RangeIndex(0), column: column.number };
+                let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
                 Expr::new(ExprKind::Column(own), self.base_type(column.ty))
             }
         };

@@ -6,7 +6,7 @@ use super::collation::output_type;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromItem, Offset, Query, RangeEntry, RangeIndex, RangeKind, RowCompareOp,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, RowCompareOp,
     Subquery, SubqueryId, SubqueryKind, Target,
 };
 use crate::parse::lexer::{end_of, offset_of};
@@ -136,17 +136,17 @@ impl Binder<'_> {
         let mut inner = inner?;
         self.finish_unknown_targets(&mut inner);
         let columns = output_columns(&inner);
-        let range = RangeIndex(0);
-        let field = |c: &crate::ir::RangeColumn| {
+        let range = FromIndex(0);
+        let field = |c: &crate::ir::FromColumn| {
             Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: c.number }), c.ty)
         };
         let record = TypeRef::of(Oid::RECORD);
         let row = Expr::new(ExprKind::Row(columns.iter().map(field).collect()), record);
         let types: Vec<TypeRef> = columns.iter().map(|c| c.ty).collect();
-        let kind = RangeKind::Subquery { query: Box::new(inner), lateral: false };
+        let kind = FromKind::Subquery { query: Box::new(inner), lateral: false };
         let query = Query {
             targets: vec![Target { expr: row, name: "row".into(), origin: None, junk: false }],
-            ranges: vec![RangeEntry { kind, alias: String::new(), columns }],
+            ranges: vec![FromEntry { kind, alias: String::new(), columns }],
             from: vec![FromItem::Range(range)],
             ..Query::default()
         };

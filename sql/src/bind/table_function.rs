@@ -4,7 +4,7 @@ use super::Binder;
 use super::coerce::place;
 use super::from::numbered;
 use super::scope::Clause;
-use crate::ir::{Expr, ExprKind, FromItem, RangeEntry, RangeKind, TableFunction};
+use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{FUNCTION, ROWS_FROM, mark_of};
 use crate::registry::Registry;
@@ -46,8 +46,8 @@ impl Binder<'_> {
         if ordinality {
             columns.push(("ordinality".into(), self.ty(Oid::INT8)));
         }
-        let kind = RangeKind::Functions { calls: functions, ordinality };
-        let entry = RangeEntry { kind, alias: shown, columns: numbered(&columns) };
+        let kind = FromKind::Functions { calls: functions, ordinality };
+        let entry = FromEntry { kind, alias: shown, columns: numbered(&columns) };
         self.named_range(entry, None, named)
     }
 

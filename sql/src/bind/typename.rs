@@ -2,9 +2,9 @@
 
 use super::Binder;
 use super::coerce::vector_element;
+use super::names::Names;
 use crate::catalog::TypeDefinition;
 use crate::parse::lexer::offset_of;
-use crate::pgcatalog::Names;
 use crate::registry::Registry;
 use crate::types::{TypeRef, typmod_in};
 use crate::{Oid, Result, SqlError, SqlState};

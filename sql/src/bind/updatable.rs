@@ -3,7 +3,7 @@
 
 use super::Binder;
 use crate::catalog::{Descriptor, TableDescriptor, ViewDescriptor};
-use crate::ir::{Distinct, Expr, ExprKind, FromItem, Query, RangeIndex, RangeKind, Target};
+use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Target};
 use crate::privilege::Object;
 use crate::types::TypeRef;
 use crate::words::Privileges;
@@ -29,7 +29,7 @@ impl Binder<'_> {
         if let Some(why) = not_updatable(&query) {
             return Err(refused(&view.name, command, why));
         }
-        let Some(RangeKind::Table(base)) = query.ranges.first().map(|range| &range.kind) else {
+        let Some(FromKind::Table(base)) = query.ranges.first().map(|range| &range.kind) else {
             return Err(SqlError::not_built(format!("changing \"{}\", a view of a view,", view.name)));
         };
         let Descriptor::Table(base) = &**base else { return Err(SqlError::internal("not a table")) };
@@ -131,8 +131,8 @@ fn not_updatable(query: &Query) -> Option<&'static str> {
         (!query.windows.is_empty(), "Views that return window functions"),
         (!query.samples.is_empty(), "Views containing TABLESAMPLE"),
         (
-            !matches!(query.from[..], [FromItem::Range(RangeIndex(0))])
-                || !matches!(query.ranges[0].kind, RangeKind::Table(_) | RangeKind::Subquery { .. }),
+            !matches!(query.from[..], [FromItem::Range(FromIndex(0))])
+                || !matches!(query.ranges[0].kind, FromKind::Table(_) | FromKind::Subquery { .. }),
             "Views that do not select from a single table or view",
         ),
     ];

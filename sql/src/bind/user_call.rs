@@ -3,7 +3,7 @@
 use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
-use super::stored::Names;
+use super::stored::Naming;
 use super::{Binder, ParamTypes, neutrally};
 use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Offset, rewrite};
@@ -171,7 +171,8 @@ impl<'a> Binder<'a> {
         let concrete = self.with_concrete_types(function, &have, at)?;
         let function = concrete.as_ref().unwrap_or(function);
         // A definition shows the arguments that it gives.
-        let is_shown = self.clause == Clause::Default && matches!(self.names, Names::Noted(_) | Names::Shown);
+        let is_shown =
+            self.clause == Clause::Default && matches!(self.names, Naming::Noted(_) | Naming::Shown);
         let count = match given.iter().rposition(Option::is_some) {
             last if is_shown => last.map_or(0, |last| last + 1),
             _ => function.args.len(),
@@ -186,7 +187,7 @@ impl<'a> Binder<'a> {
         }
         self.note_function(at, function.oid);
         // What a view keeps has to show the call.
-        if matches!(self.names, Names::Current | Names::Kept(_)) {
+        if matches!(self.names, Naming::Current | Naming::Kept(_)) {
             // A definition is computed where no statement can run.
             let is_kept = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
@@ -255,7 +256,7 @@ impl<'a> Binder<'a> {
         parse::with_expression(text, |tree| {
             let mut params = ParamTypes::default();
             let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
-            binder.names = Names::Kept(&[]);
+            binder.names = Naming::Kept(&[]);
             binder.push_level();
             let value = binder.expr_in(Clause::Default, tree)?;
             binder.assign(value, catalog.base_type(arg.ty), None)

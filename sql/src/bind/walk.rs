@@ -1,6 +1,6 @@
 //! Walking bound expressions: children, and equality apart from positions.
 
-use crate::ir::{Expr, ExprKind, Frame, FrameBound, RangeIndex};
+use crate::ir::{Expr, ExprKind, Frame, FrameBound, FromIndex};
 
 /// The expressions directly inside; queries inside are not entered.
 pub(super) fn children(expr: &Expr) -> Vec<&Expr> {
@@ -32,7 +32,7 @@ pub(super) fn same(a: &Expr, b: &Expr) -> bool {
 }
 
 /// Whether an expression over `range` of a query is the one that the catalog keeps over range 0.
-pub(crate) fn same_over(query: &Expr, stored: &Expr, range: RangeIndex) -> bool {
+pub(crate) fn same_over(query: &Expr, stored: &Expr, range: FromIndex) -> bool {
     if query.ty != stored.ty {
         return false;
     }

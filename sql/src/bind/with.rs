@@ -4,7 +4,7 @@ use super::Binder;
 use super::coerce::place;
 use super::scope::{Clause, CteMeaning, CteName};
 use super::select::{output_columns, target_columns};
-use crate::ir::{Cte, CteBody, Offset, Query, RangeColumn, RangeKind, SetOpKind};
+use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
@@ -181,7 +181,7 @@ impl Binder<'_> {
 fn reads_itself(query: &Query) -> bool {
     let mut reads = false;
     query.for_each_query(0, &mut |query, _| {
-        reads |= query.ranges.iter().any(|entry| matches!(entry.kind, RangeKind::WorkTable { .. }));
+        reads |= query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::WorkTable { .. }));
     });
     reads
 }
@@ -211,7 +211,7 @@ fn refuse_clauses(tree: &ast::Query) -> Result<()> {
 /// Output columns under the names of an alias list.
 fn renamed(
     table: &str,
-    columns: Vec<RangeColumn>,
+    columns: Vec<FromColumn>,
     aliases: &[String],
     at: Offset,
 ) -> Result<Vec<(String, TypeRef)>> {

@@ -5,11 +5,10 @@
 //! data directory names the features that its records carry, each before the first such record is written
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
+use super::keys::has_nested_key;
 use super::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
-use crate::large_object::store as large_object;
 use crate::registry::RangeRow;
-use crate::table::has_nested_key;
 use crate::types::TypeRef;
 use crate::words::{Fires, TriggerEvent};
 use std::sync::Arc;
@@ -111,7 +110,7 @@ pub const FEATURES: &[Feature] = &[
         },
     },
     // Whoever writes the first of them names it: they are none of the catalog's records.
-    large_object::FEATURE,
+    LARGE_OBJECTS_FEATURE,
     PREPARED_SERIALIZABLE,
     Feature {
         // Sessions would begin with other settings.
@@ -168,6 +167,9 @@ pub(super) fn require_all<'o>(
     }
     Ok(())
 }
+
+/// A build that does not know them would leave them out of copies of databases.
+pub(crate) const LARGE_OBJECTS_FEATURE: Feature = Feature { name: "large-objects", is_in: |_, _| false };
 
 #[cfg(test)]
 mod tests {

@@ -3,8 +3,9 @@
 
 use super::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor};
 use crate::Oid;
+use crate::catalog::TableDescriptor;
 use crate::oid::derived;
-use crate::types::{RowField, RowShape};
+use crate::types::{EnumLabels, RowField, RowShape, TypeLookup, TypeRef};
 use smol_str::SmolStr;
 use std::sync::Arc;
 
@@ -48,8 +49,8 @@ impl CatalogSnapshot {
     /// The fields of a row type, made at most once.
     pub fn row_shape(&self, ty: Oid) -> Option<Arc<RowShape>> {
         let columns = self.row_columns(ty)?;
-        if let Some(shape) = self.compiled.rows.lock().get(&ty) {
-            return Some(shape.clone());
+        if let Some(shape) = self.compiled.get(ty) {
+            return Some(shape);
         }
         let live = || columns.iter().filter(|c| !c.dropped);
         let field = |c: &Column| RowField { number: c.number, ty: c.ty, base: self.base_type(c.ty) };
@@ -58,7 +59,7 @@ impl CatalogSnapshot {
             names: live().map(|c| SmolStr::new(&c.name)).collect(),
             slots: columns.len(),
         });
-        self.compiled.rows.lock().insert(ty, shape.clone());
+        self.compiled.put(ty, shape.clone());
         Some(shape)
     }
 
@@ -80,5 +81,30 @@ fn columns_of(relation: &Descriptor) -> Option<&[Column]> {
         Descriptor::View(view) => Some(&view.columns),
         Descriptor::Composite(composite) => Some(&composite.columns),
         _ => None,
+    }
+}
+
+/// What a domain's check reads: a row with the value.
+pub(crate) fn domain_row(base: TypeRef) -> TableDescriptor {
+    let value = Column::new(1, "value".to_owned(), base);
+    TableDescriptor { columns: vec![value], schema: Oid::PUBLIC, ..Default::default() }
+}
+
+/// For values that were checked before they were stored. What comes from outside is read through `expr::CallContext`.
+impl TypeLookup for CatalogSnapshot {
+    fn enum_labels(&self, ty: Oid) -> Option<EnumLabels<'_>> {
+        self.type_by_oid(ty)?.enum_labels()
+    }
+
+    fn array_element(&self, ty: Oid) -> Option<Oid> {
+        self.user_array_element(ty)
+    }
+
+    fn row_shape(&self, ty: Oid) -> Option<Arc<RowShape>> {
+        self.row_shape(ty)
+    }
+
+    fn domain_base(&self, ty: Oid) -> Option<TypeRef> {
+        self.domain(ty).map(|domain| self.base_type(domain.base))
     }
 }

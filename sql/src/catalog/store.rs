@@ -293,7 +293,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Function(d) => ("function", d.schema),
         Descriptor::Collation(d) => ("collation", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
-        // One a table.
+        // One per table.
         Descriptor::Successor(d) => ("successor", d.table.schema),
     };
     let mut key = KeyWriter::table(DESCRIPTORS, 1);

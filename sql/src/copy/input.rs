@@ -9,9 +9,10 @@ use super::options::{Format, TextFormat};
 use super::plan::{CopyColumn, CopyDirection, CopyPlan};
 use super::stored::Stored;
 use super::value;
-use crate::exec::{ExecContext, constraint};
+use crate::exec::access::ExecContext;
+use crate::exec::write::constraint;
+use crate::expr::CallContext;
 use crate::expr::EvalContext;
-use crate::kernels::CallContext;
 use crate::parse::CopyHeader;
 use crate::table::RowEncoder;
 use crate::types::{Datum, Io};
@@ -118,9 +119,8 @@ impl CopyIn {
     async fn run(&mut self, cx: &mut ExecContext<'_>, state: Input) -> Result<()> {
         let plan = self.plan.clone();
         let info = cx.info;
-        let lookup = &*plan.plan.catalog;
-        let io = Io { fmt: &info.format, lookup, now: Some(info.transaction_start) };
         let call = CallContext::new(info, &plan.plan.catalog);
+        let io = call.io();
         let eval = EvalContext { call, params: &[] };
         let mut row = modify_of(&plan)?.codec.encoder()?;
         loop {

@@ -6,10 +6,10 @@
 use super::context::at_line;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
-use crate::exec::source::column_value;
-use crate::exec::{BulkRows, CopiedRows, ExecContext, Taken, constraint};
-use crate::expr::EvalContext;
-use crate::kernels::CallContext;
+use crate::exec::access::ExecContext;
+use crate::exec::write::source::column_value;
+use crate::exec::write::{BulkRows, CopiedRows, Taken, constraint};
+use crate::expr::{CallContext, DomainRules, EvalContext};
 use crate::plan::{ColumnSource, ModifyAction, ModifyPlan, PlanKind};
 use crate::table::RowEncoder;
 use crate::types::Datum;
@@ -102,7 +102,7 @@ impl BulkInsert {
                 ColumnSource::Input(i) => {
                     let value = std::mem::replace(&mut input[*i], Datum::Null);
                     if let Some(domain) = self.plan.columns[*i].domain {
-                        eval.call.catalog.domain_rules(domain)?.check(eval, &value)?;
+                        DomainRules::of(eval.call.catalog, domain)?.check(eval, &value)?;
                     }
                     value
                 }

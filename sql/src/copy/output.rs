@@ -4,7 +4,9 @@ use super::binary;
 use super::encode::{csv_value, header_line, text_value};
 use super::options::{Format, TextFormat};
 use super::plan::{CopyColumn, CopyPlan};
-use crate::exec::{self, ExecContext, Execution, Progress, RowSink};
+use crate::dispatch::{self, Execution};
+use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::expr::CallContext;
 use crate::parse::CopyHeader;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError};
@@ -67,7 +69,7 @@ pub struct CopyOut {
 
 impl CopyOut {
     pub fn new(plan: Arc<CopyPlan>) -> CopyOut {
-        let execution = exec::start(&plan.plan, vec![]);
+        let execution = dispatch::start(&plan.plan, vec![]);
         CopyOut { plan, execution, begun: false, rows: 0 }
     }
 
@@ -79,7 +81,8 @@ impl CopyOut {
             self.begun = true;
         }
         let info = cx.info;
-        let io = Io { fmt: &info.format, lookup: &*plan.plan.catalog, now: None };
+        let call = CallContext::new(info, &plan.plan.catalog);
+        let io = call.io();
         let mut sink = Encoder { plan: &plan, io, out, value: vec![], rows: 0 };
         let progress = self.execution.run(cx, None, &mut sink).await?;
         self.rows += sink.rows;

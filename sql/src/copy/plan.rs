@@ -2,19 +2,18 @@
 
 use super::options::{Format, format_of};
 use crate::bind::{self, BindContext, ParamTypes};
-use crate::catalog::{Column, Descriptor, TableDescriptor};
+use crate::catalog::{Column, Descriptor, TableDescriptor, schema_name};
 use crate::expr::{Compiled, compile};
 use crate::ir::{
-    Bound, ColumnRef, Expr, ExprKind, FromItem, InsertSource, Modify, ModifyKind, Overriding, Query,
-    RangeColumn, RangeEntry, RangeIndex, RangeKind, Target,
+    Bound, ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource,
+    Modify, ModifyKind, Overriding, Query, Target,
 };
-use crate::node::schema_name;
 use crate::parse::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
 use crate::privilege::member::{
     EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_rights_of,
 };
-use crate::privilege::need;
+use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -253,13 +252,13 @@ fn plan_out(
     table: &TableDescriptor,
     chosen: &[&Column],
 ) -> Result<Planned> {
-    if table.partition.is_some() || bind::is_subject(&cx.catalog, cx.info.role, table) {
+    if table.partition.is_some() || is_subject(&cx.catalog, cx.info.role, table) {
         return plan_some(cx, table, chosen);
     }
-    let range_column = |c: &Column| RangeColumn { name: c.name.clone(), ty: c.ty, number: c.number };
+    let range_column = |c: &Column| FromColumn { name: c.name.clone(), ty: c.ty, number: c.number };
     let target = |c: &&Column| Target {
         expr: Expr::new(
-            ExprKind::Column(ColumnRef { levels_up: 0, range: RangeIndex(0), column: c.number }),
+            ExprKind::Column(ColumnRef { levels_up: 0, range: FromIndex(0), column: c.number }),
             c.ty,
         ),
         name: c.name.clone(),
@@ -267,12 +266,12 @@ fn plan_out(
         junk: false,
     };
     let query = Query {
-        ranges: vec![RangeEntry {
-            kind: RangeKind::Table(descriptor.clone()),
+        ranges: vec![FromEntry {
+            kind: FromKind::Table(descriptor.clone()),
             alias: table.name.clone(),
             columns: table.live_columns().map(range_column).collect(),
         }],
-        from: vec![FromItem::Range(RangeIndex(0))],
+        from: vec![FromItem::Range(FromIndex(0))],
         targets: chosen.iter().map(target).collect(),
         ..Query::default()
     };
@@ -313,7 +312,7 @@ fn plan_in(
     table: &TableDescriptor,
     chosen: Vec<&Column>,
 ) -> Result<Planned> {
-    if bind::is_subject(&cx.catalog, cx.info.role, table) {
+    if is_subject(&cx.catalog, cx.info.role, table) {
         let message = "COPY FROM not supported with row-level security";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
             .with_hint("Use INSERT statements instead."));
@@ -404,6 +403,6 @@ fn filter_of(
     }
     let width = table.columns.len();
     compile(&expr, &|c| {
-        usize::try_from(c.column - 1).ok().filter(|slot| c.range == RangeIndex(0) && *slot < width)
+        usize::try_from(c.column - 1).ok().filter(|slot| c.range == FromIndex(0) && *slot < width)
     })
 }

@@ -1,16 +1,17 @@
 //! CREATE AGGREGATE. An aggregate is a function's descriptor: `routine` alters and drops it.
 
+use super::binding::resolve_type;
 use super::names::display;
-use super::{function, rewrite, temporary};
-use crate::bind::{SupportFunction, bind_operator, is_polymorphic};
+use super::{function, temporary};
+use crate::bind::{Names, SupportFunction, bind_operator, is_polymorphic};
 use crate::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
+use crate::expr::is_built;
 use crate::ir::ExprKind;
 use crate::parse::definition::{ArgumentMode, CreateAggregate, Parameters};
-use crate::pgcatalog::Names;
 use crate::registry::Registry;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState, kernels};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
 /// The parameters of a mode; those of the moving one begin with `m`.
@@ -81,7 +82,7 @@ impl Reader<'_, '_> {
         let (plain, returns) = self.mode("")?;
         let mut running =
             [plain.transition].into_iter().chain(plain.finish).filter_map(|oid| Registry::get().proc(oid));
-        if let Some(missing) = running.find(|row| kernels::scalar(row.oid).is_none()) {
+        if let Some(missing) = running.find(|row| !is_built(row.oid)) {
             return Err(SqlError::not_built(format!("function {}", missing.name)));
         }
         let combine = self.given.object("combinefunc");
@@ -98,7 +99,7 @@ impl Reader<'_, '_> {
         let [sfunc, stype, sspace, initcond, finalfunc, extra, modify] =
             OF_MODE.map(|name| format!("{prefix}{name}"));
         let missing = |name: &str| invalid(format!("aggregate {name} must be specified"));
-        let state = rewrite::resolve_type(self.cx, given.ty(&stype).ok_or_else(|| missing(&stype))?)?.oid;
+        let state = resolve_type(self.cx, given.ty(&stype).ok_or_else(|| missing(&stype))?)?.oid;
         let transition = given.object(&sfunc).ok_or_else(|| missing(&sfunc))?;
         let initial = given.text(&initcond).map(str::to_owned);
         self.check_state(state, initial.as_deref())?;

@@ -8,7 +8,8 @@ use super::{
     sequence, table, typed, view,
 };
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::{ExecContext, Hold, Steps};
+use crate::exec::access::{ExecContext, Steps};
+use crate::exec::write::Hold;
 use crate::parse::access::RoleName;
 use crate::parse::definition::{AlterAction, ObjectKind, Triggers};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,18 +1,19 @@
 //! CREATE CAST and DROP CAST.
 
-use super::{change, dependency, drop, names, rewrite, routine};
+use super::binding::resolve_type;
+use super::{change, dependency, drop, names, routine};
+use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::{CastBy, CreateCast, RoutineKind};
-use crate::pgcatalog::Names;
 use crate::privilege::member::has_rights_of;
 use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 
 pub(super) async fn create(create: &CreateCast, cx: &mut ExecContext<'_>) -> Result<()> {
-    let source = rewrite::resolve_type(cx, &create.source)?.oid;
-    let target = rewrite::resolve_type(cx, &create.target)?.oid;
+    let source = resolve_type(cx, &create.source)?.oid;
+    let target = resolve_type(cx, &create.target)?.oid;
     require_type(source, target, cx)?;
     let method = match &create.method {
         CastBy::InOut => UserCastMethod::InOut,
@@ -73,8 +74,8 @@ pub(super) async fn comment(
 
 /// The cast between two types, which the role may change.
 fn own(source: &DataType, target: &DataType, cx: &ExecContext<'_>) -> Result<Oid> {
-    let source = rewrite::resolve_type(cx, source)?.oid;
-    let target = rewrite::resolve_type(cx, target)?.oid;
+    let source = resolve_type(cx, source)?.oid;
+    let target = resolve_type(cx, target)?.oid;
     let cast = cx.txn.catalog().snapshot().cast(source, target).ok_or_else(|| {
         let message =
             format!("cast from type {} to type {} does not exist", shown(source, cx), shown(target, cx));

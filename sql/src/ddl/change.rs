@@ -3,10 +3,10 @@
 use super::{names, partition};
 use crate::catalog::store::{descriptor_key, encode, name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::ExecContext;
-use crate::extension::{self, Known};
+use crate::exec::access::ExecContext;
 use crate::privilege::default;
 use crate::privilege::member::has_rights_of;
+use crate::registry::extension::{self, Known};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -4,7 +4,7 @@ use super::names::{self, display, fold, new_schema, parts};
 use super::{change, dependency, owner};
 use crate::bind::no_collation;
 use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::kernels::check_locale;
 use crate::parse::definition::{AlterAction, Parameters};
 use crate::registry::Registry;

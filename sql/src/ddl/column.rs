@@ -1,16 +1,18 @@
 //! Columns of a table that may hold rows: adding and dropping them, another type, default, identity.
 
+use super::binding::bind_default;
 use super::dependency::Object;
 use super::names::{self, fold};
 use super::table::{Definition, add_column, owned_sequence, set_layout, settle_generated};
 use super::{change, composite, constraint, drop as dropping, retype, rewrite, sequence, stored};
 use crate::catalog::{Column, Descriptor, Identity, SequenceDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::parse::definition::{AlterAction, SequenceOption};
 use crate::plan::{self, PlanContext};
 use crate::registry::{Registry, Volatility};
+use crate::table::contains_nulls;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ColumnDef;
@@ -56,7 +58,7 @@ pub(super) async fn add(
     set_layout(&mut table);
     match &missing {
         Missing::Same(None) if !is_empty && added.not_null => {
-            return Err(constraint::contains_nulls(&table, at));
+            return Err(contains_nulls(&table, at));
         }
         Missing::Same(value) => table.columns[at].missing.clone_from(value),
         Missing::Own => {}
@@ -92,7 +94,7 @@ fn missing(cx: &ExecContext<'_>, column: &Column, has_sequence: bool) -> Result<
         None if is_domain => return Ok(Missing::Own),
         None => return Ok(Missing::Same(None)),
     };
-    let expr = rewrite::bind_default(cx, text, column.ty)?;
+    let expr = bind_default(cx, text, column.ty)?;
     if is_volatile(&expr) {
         return Ok(Missing::Own);
     }

@@ -3,7 +3,7 @@
 use super::names::{display, find, fold, no_relation, parts, table};
 use super::{cast, change, collation, composite, dependency, drop, role, routine, types};
 use crate::catalog::{Column, Descriptor, TypeDefinition};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};

@@ -1,12 +1,13 @@
 //! CREATE TYPE AS (…), what ALTER TYPE does to its attributes, and who holds values of a row type.
 
+use super::binding::{self, resolve_type};
 use super::names::{self, fold};
-use super::{alter, change, owner, rename, rewrite, temporary, typed};
-use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use super::{alter, change, owner, rename, temporary, typed};
+use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
+use crate::exec::access::ExecContext;
 use crate::oid::derived::row_type;
 use crate::parse::definition::AlterAction;
-use crate::table::{has_key, storable};
+use crate::table::storable;
 use crate::types::{TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, ObjectName};
@@ -37,7 +38,7 @@ fn attribute_of(of: &CompositeDescriptor, attribute: &ColumnDef, cx: &ExecContex
         _ => None,
     });
     let name = fold(&attribute.name);
-    let ty = rewrite::collated(cx, rewrite::resolve_type(cx, &attribute.data_type)?, collation)?;
+    let ty = binding::collated(cx, resolve_type(cx, &attribute.data_type)?, collation)?;
     refuse_member(cx.txn.catalog().snapshot(), &name, ty, row_type(of.oid))?;
     let number = i16::try_from(of.columns.len() + 1)
         .map_err(|_| SqlError::new(SqlState::TOO_MANY_COLUMNS, "too many columns"))?;
@@ -138,7 +139,7 @@ pub(super) async fn change(oid: Oid, actions: &[AlterAction], cx: &mut ExecConte
                 }
             },
             AlterAction::SetType { column, ty: new, collation, .. } => {
-                let new = rewrite::collated(cx, rewrite::resolve_type(cx, new)?, collation.as_ref())?;
+                let new = binding::collated(cx, resolve_type(cx, new)?, collation.as_ref())?;
                 let name = fold(column);
                 attribute(&mut ty, &name)?.ty = new;
                 let catalog = cx.txn.catalog().snapshot();

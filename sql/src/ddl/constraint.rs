@@ -1,16 +1,16 @@
 //! Table constraints: PRIMARY KEY, UNIQUE, CHECK. `foreign_key` and `exclusion` have the others.
 
+use super::binding::{bind_text, with_binder};
 use super::index::{NewIndex, columns, current};
 use super::names::{fold, made_up};
 use super::stored::{StoredText, kept_text};
 use super::{change, exclusion, foreign_key, partition, rewrite, table as tables};
 use crate::bind::{Kept, bind_condition};
-use crate::catalog::{
-    CatalogSnapshot, CheckConstraint, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
-};
-use crate::exec::ExecContext;
+use crate::catalog::{CheckConstraint, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::exec::access::ExecContext;
 use crate::expr::compile;
 use crate::ir::ExprKind;
+use crate::table::check_violated;
 use crate::types::TypeRef;
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -206,13 +206,6 @@ pub(super) async fn drop_primary_key(
     rewrite::rewrite_rows(cx, &old, table, &[]).await
 }
 
-/// 23502 for a column that has nulls already.
-pub(crate) fn contains_nulls(table: &TableDescriptor, column: usize) -> SqlError {
-    let name = &table.columns[column].name;
-    let message = format!("column \"{name}\" of relation \"{}\" contains null values", table.name);
-    SqlError::new(SqlState::NOT_NULL_VIOLATION, message).with_column(name.clone())
-}
-
 /// Key columns: plain, each once, without order of their own.
 fn key_columns(table: &TableDescriptor, given: &[AstColumn], what: &str) -> Result<Vec<IndexColumn>> {
     let resolved = columns(table, given).map_err(|e| match e.code() {
@@ -323,7 +316,7 @@ async fn check(cx: &mut ExecContext<'_>, oid: Oid, check: &AstCheck, not_valid: 
     let mut table = current(cx, oid)?;
     change::exclude_users(cx, &table).await?;
     let text = kept_text(cx, check.expr.to_string(), Some(&table));
-    let expr = rewrite::with_binder(cx, |bind_cx| bind_condition(bind_cx, &text, &table, Kept::Check))?;
+    let expr = with_binder(cx, |bind_cx| bind_condition(bind_cx, &text, &table, Kept::Check))?;
     let mut used = vec![];
     expr.walk(&mut |e| {
         if let ExprKind::Column(c) = &e.kind
@@ -360,27 +353,13 @@ pub(super) async fn validate_check(
     table: &TableDescriptor,
     check: &CheckConstraint,
 ) -> Result<()> {
-    let expr = rewrite::bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
+    let expr = bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
     let width = table.columns.len();
     let compiled = compile(&expr, &|c| {
         usize::try_from(c.column).ok().and_then(|n| n.checked_sub(1)).filter(|slot| *slot < width)
     })?;
     let violated = check_violated(cx.txn.catalog().snapshot(), table, check);
     rewrite::check_rows(cx, table.oid, &compiled, || violated.clone()).await
-}
-
-/// 23514 for rows that are there and do not meet a check.
-pub(crate) fn check_violated(
-    catalog: &CatalogSnapshot,
-    table: &TableDescriptor,
-    check: &CheckConstraint,
-) -> SqlError {
-    let name = &check.name;
-    let message =
-        format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", table.name);
-    SqlError::new(SqlState::CHECK_VIOLATION, message)
-        .with_table(crate::node::schema_name(catalog, table.schema), table.name.clone())
-        .with_constraint(name.clone())
 }
 
 /// Whether a table has a constraint of that name, keys included.

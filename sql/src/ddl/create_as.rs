@@ -1,11 +1,12 @@
 //! Tables that a query fills: CREATE TABLE AS, SELECT INTO, materialized views and their REFRESH.
 
+use super::binding::with_binder;
 use super::names::{find, no_relation};
 use super::table::{check_options, new_table, set_layout};
-use super::{change, rewrite, temporary, truncate, view};
+use super::{change, temporary, truncate, view};
 use crate::bind::bind_stored_again;
-use crate::catalog::{Descriptor, MaterializedView, Persistence, TableDescriptor};
-use crate::exec::{self, ExecContext, Progress, RowSink};
+use crate::catalog::{Descriptor, MaterializedView, Persistence, TableDescriptor, schema_name};
+use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{InsertSource, Modify, ModifyKind, Query};
 use crate::parse::definition::CreateTableAs;
 use crate::plan::{Around, Effort, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
@@ -82,7 +83,7 @@ pub(super) async fn refresh(
     change::replace(cx, Descriptor::Table(table)).await?;
     if with_data {
         let work = async |cx: &mut ExecContext<'_>| {
-            let query = rewrite::with_binder(cx, |bind_cx| bind_stored_again(bind_cx, &stored))?;
+            let query = with_binder(cx, |bind_cx| bind_stored_again(bind_cx, &stored))?;
             fill(cx, oid, query).await
         };
         cx.for_owner(owner, work).await?;
@@ -109,7 +110,7 @@ fn refuse_concurrently(
         i.is_valid() && i.unique && i.predicate.is_none() && i.columns.iter().all(|c| c.expr.is_none())
     };
     if !catalog.indexes_of(table.oid).any(fits) {
-        let schema = crate::node::schema_name(catalog, table.schema);
+        let schema = schema_name(catalog, table.schema);
         let message = format!("cannot refresh materialized view \"{schema}.{}\" concurrently", table.name);
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_hint(
             "Create a unique index with no WHERE clause on one or more columns of the materialized view.",
@@ -157,15 +158,10 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         locks: Locks::default(),
         effort: Effort::Any,
     };
-    let mut execution = exec::start(&Arc::new(plan), vec![]);
-    let done = Box::pin(execution.run(cx, None, &mut Nothing)).await;
-    match done.map_err(SqlError::past_replanning)? {
-        // The tag ends with the number of rows.
-        Progress::Done(tag) => Ok(tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0)),
-        Progress::Paused | Progress::Suspended => {
-            Err(SqlError::internal("a change without RETURNING paused"))
-        }
-    }
+    let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
+    let tag = done.map_err(SqlError::past_replanning)?;
+    // The tag ends with the number of rows.
+    Ok(tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0))
 }
 
 /// A change without RETURNING has no rows to give.

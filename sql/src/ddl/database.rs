@@ -1,14 +1,13 @@
 //! CREATE, ALTER and DROP DATABASE.
 
-use super::names::fold;
-use super::{change, names, owner, role, template};
+use super::names::{self, fold};
+use super::{change, owner, role, template};
 use crate::catalog::store::{descriptor_key, name_key};
-use crate::catalog::{DatabaseDescriptor, Descriptor};
-use crate::exec::ExecContext;
-use crate::large_object::store::spans as large_objects;
+use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store::spans as large_objects;
 use crate::parse::access::RoleName;
 use crate::parse::definition::AlterAction;
-use crate::table::storage_of;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

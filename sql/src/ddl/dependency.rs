@@ -13,14 +13,14 @@ use texts::{of_cast, of_collation, of_extension, of_texts};
 
 use super::stored::StoredText;
 use crate::Oid;
-use crate::bind::kept_function;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, UserCast, UserCastMethod,
+    kept_function,
 };
-use crate::extension::{self, Known};
 use crate::oid::derived;
 use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
+use crate::registry::extension::{self, Known};
 
 /// Something that can be dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

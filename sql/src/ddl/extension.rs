@@ -3,10 +3,12 @@
 use super::names::{fold, new_schema, parts, schema_named, target};
 use super::{change, function};
 use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor};
-use crate::exec::ExecContext;
-use crate::extension::{self, Known, PLPGSQL};
+use crate::exec::access::ExecContext;
+use crate::parse::definition::CreateFunction;
 use crate::parse::definition::{AlterAction, CreateExtension};
+use crate::parse::{self, Body, Definition};
 use crate::privilege::Object;
+use crate::registry::extension::{self, Known, PLPGSQL};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
@@ -64,7 +66,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
 }
 
 async fn add_functions(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    for create in known.functions()? {
+    for create in script_of(known)? {
         let name = parts(&create.name)?.pop().unwrap_or_default();
         let mut function = function::described(&create, schema, name, cx)?;
         function.extension = Some(extension);
@@ -152,4 +154,52 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
     let missing =
         || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("extension \"{name}\" does not exist"));
     cx.txn.catalog().snapshot().extension(name).cloned().ok_or_else(missing)
+}
+
+/// The functions that an extension's script makes.
+fn script_of(known: &Known) -> Result<Vec<CreateFunction>> {
+    let made = |statement: parse::Statement| match statement.body {
+        Body::Definition(definition) => match *definition {
+            Definition::CreateFunction(create) => Ok(create),
+            _ => Err(SqlError::internal("an extension's script makes more than functions")),
+        },
+        _ => Err(SqlError::internal("an extension's script makes more than functions")),
+    };
+    parse::parse(known.script)?.into_iter().map(made).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::FEATURES;
+
+    use crate::registry::extension::{ALL, lacking};
+    use std::ops::Range;
+
+    #[test]
+    fn objects_have_oids_of_their_own_and_a_feature() {
+        let mut taken: Vec<Range<Oid>> = vec![];
+        for known in ALL {
+            let Some(objects) = known.objects() else { continue };
+            assert!(objects.start > Oid(15_199) && objects.end < Oid::FIRST_USER, "{}", known.name);
+            let apart = |other: &Range<Oid>| other.end <= objects.start || objects.end <= other.start;
+            assert!(taken.iter().all(apart), "{}", known.name);
+            taken.push(objects);
+            // Older builds know this one, with fewer functions.
+            if known.name == "pgcrypto" {
+                continue;
+            }
+            let feature = format!("extension-{}", known.name);
+            assert!(FEATURES.iter().any(|known| known.name == feature), "{feature}");
+        }
+    }
+
+    #[test]
+    fn scripts_make_functions_that_are_not_missing() {
+        for known in ALL {
+            for function in script_of(known).unwrap() {
+                assert!(lacking(&function.name.to_string()).is_none(), "{}", function.name);
+            }
+        }
+    }
 }

@@ -1,7 +1,8 @@
 //! Rows and index entries made from existing rows, into storage that is new: sorted and written in bulk.
 
-use super::rewrite::could_not_create;
-use crate::exec::{ExecContext, first_taken};
+use crate::exec::access::ExecContext;
+use crate::exec::write::first_taken;
+use crate::table::could_not_create;
 use crate::{Oid, Result, txn_error};
 use txn::{Load, RunWrite};
 

@@ -4,10 +4,12 @@ use super::constraint::{has_constraint, refuse_taken};
 use super::index::{column_number, current};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
+use crate::bind::Names;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor,
 };
-use crate::exec::{ExecContext, Hold};
+use crate::exec::access::ExecContext;
+use crate::exec::write::{Hold, check_all_references};
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
@@ -193,7 +195,7 @@ fn refuse_other_types(
                 "foreign key \"{name}\" between columns of these types"
             )));
         }
-        let names = crate::pgcatalog::Names { catalog, session: cx.info };
+        let names = Names { catalog, session: cx.info };
         let (a_type, b_type) = (names.format_type(a_type.oid, -1), names.format_type(b_type.oid, -1));
         let message = format!("foreign key constraint \"{name}\" cannot be implemented");
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(format!(
@@ -244,5 +246,5 @@ pub(super) async fn validate(cx: &mut ExecContext<'_>, oid: Oid, key: ForeignKey
         // The rows that are there are checked now, whatever the constraint says of later ones.
         key: ForeignKey { deferrable: false, ..key },
     };
-    crate::exec::check_all_references(&Arc::new(plan), hold, cx).await
+    check_all_references(&Arc::new(plan), hold, cx).await
 }

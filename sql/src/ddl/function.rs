@@ -1,12 +1,13 @@
 //! CREATE FUNCTION and PROCEDURE, DO.
 
+use super::binding::{bind_text, resolve_type, with_binder};
 use super::names::{self, display, fold, parts};
-use super::{change, rewrite, routine, stored, temporary};
-use crate::bind::{SupportFunction, support_function};
+use super::{change, routine, stored, temporary};
+use crate::bind::{Names, SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
-use crate::plpgsql::{self, Variables};
+use crate::parse::parse_function;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -73,7 +74,7 @@ fn refuse_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &Ex
         }
         None => return Ok(()),
     };
-    let names = crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let types: Vec<String> = new.arg_types().iter().map(|ty| names.format_type(*ty, -1)).collect();
     let word = match new.kind() {
         'p' => "PROCEDURE",
@@ -115,7 +116,7 @@ pub(super) fn described(
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     }
     // A body that cannot run is refused here, as far as its text tells.
-    plpgsql::parse_function(create.language, &create.body)?;
+    parse_function(create.language, &create.body)?;
     let mut function = FunctionDescriptor {
         is_procedure: create.is_procedure,
         variadic,
@@ -175,7 +176,7 @@ pub(super) fn internal(
 pub(super) fn support(name: &ObjectName, args: &[Oid], cx: &ExecContext<'_>) -> Result<SupportFunction> {
     let (schema, own) = names::qualified(parts(name)?, cx)?;
     let schema = schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
-    let found = rewrite::with_binder(cx, |bind_cx| support_function(bind_cx, schema, &own, args))?;
+    let found = with_binder(cx, |bind_cx| support_function(bind_cx, schema, &own, args))?;
     require_execute(cx.txn.catalog().snapshot(), cx.info.role, found.oid)?;
     Ok(found)
 }
@@ -193,7 +194,7 @@ pub(super) fn is_variadic(args: &[Argument], is_procedure: bool, cx: &ExecContex
     if is_procedure && behind.next().is_some() {
         return refused("VARIADIC parameter must be the last parameter");
     }
-    let ty = rewrite::resolve_type(cx, &args[at].ty)?.oid;
+    let ty = resolve_type(cx, &args[at].ty)?.oid;
     let is_array = matches!(ty, Oid::ANYARRAY | Oid::ANYCOMPATIBLEARRAY)
         || Registry::get().array_element(ty).is_some()
         || cx.txn.catalog().snapshot().user_array_element(ty).is_some();
@@ -221,7 +222,7 @@ fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<Function
     let mut columns: Vec<FunctionColumn> = vec![];
     let mut behind = 0;
     let mut add = |arg: &Argument, mode, behind| {
-        let ty = rewrite::resolve_type(cx, &arg.ty)?;
+        let ty = resolve_type(cx, &arg.ty)?;
         let name = arg.name.as_ref().map_or_else(|| format!("column{}", columns.len() + 1), fold);
         columns.push(FunctionColumn { name, ty, mode, behind });
         Ok::<_, SqlError>(())
@@ -249,7 +250,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
     let wrong = |message: String| SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message);
     let declared = match &create.returns {
         Some(Returned::Void) => Some(TypeRef::of(Oid::VOID)),
-        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(rewrite::resolve_type(cx, ty)?),
+        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(resolve_type(cx, ty)?),
         Some(Returned::Table(_)) | None => None,
     };
     let of_columns = match columns {
@@ -258,7 +259,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
         _ => TypeRef::of(Oid::RECORD),
     };
     if declared.is_some_and(|declared| declared.oid != of_columns.oid) {
-        let names = crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+        let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
         let shown = names.format_type(of_columns.oid, -1);
         return Err(wrong(format!("function result type must be {shown} because of OUT parameters")));
     }
@@ -266,10 +267,10 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
 }
 
 pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
-    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), rewrite::resolve_type(cx, &arg.ty)?);
+    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), resolve_type(cx, &arg.ty)?);
     let default = arg.default.as_ref().map(|default| stored::kept_text(cx, default.to_string(), None));
     if let Some(text) = &default {
-        rewrite::bind_text(cx, text, None, ty)?;
+        bind_text(cx, text, None, ty)?;
     }
     Ok(FunctionArg { name, ty, default })
 }
@@ -291,12 +292,6 @@ pub(super) fn find(
         }
         return Ok(all.first().map(|f| (*f).clone()));
     };
-    let types = args.iter().map(|ty| Ok(rewrite::resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
+    let types = args.iter().map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
     Ok(all.into_iter().find(|f| f.arg_types() == types).cloned())
-}
-
-/// DO: a body without a name.
-pub(super) async fn run_block(body: &str, cx: &mut ExecContext<'_>) -> Result<()> {
-    let body = plpgsql::parse(body)?;
-    Box::pin(plpgsql::call(None, &body, Variables::default(), None, cx)).await.map(drop)
 }

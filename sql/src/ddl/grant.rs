@@ -3,11 +3,11 @@
 //! What changes is the object's own descriptor, so every plan over it is made, and checked, anew.
 
 use super::{change, names, role, routine};
+use crate::bind::Names;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
-use crate::exec::ExecContext;
-use crate::large_object::store;
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store;
 use crate::parse::access::{Grant, RoleName, Targets};
-use crate::pgcatalog::Names;
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
 use crate::words::{ObjectKind, Privileges};

@@ -3,10 +3,11 @@
 
 use super::change;
 use super::column::no_column;
+use crate::bind::Names;
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::ColumnHint;
-use crate::pgcatalog::{Names, type_storage};
+use crate::pgcatalog::type_storage;
 use crate::words::ReplicaIdentity;
 use crate::{Result, SqlError, SqlState};
 

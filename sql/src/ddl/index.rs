@@ -2,17 +2,19 @@
 
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
-use super::{change, online, partition, rewrite, volatility};
-use crate::bind::{Kept, bind_stored_condition, bind_stored_expr, functions_kept, output_type};
-use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use super::{binding, change, online, partition, rewrite, volatility};
+use crate::bind::{Kept, Names, bind_stored_condition, bind_stored_expr, output_type};
+use crate::catalog::{
+    AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
+};
+use crate::exec::access::ExecContext;
 use crate::ir::Expr as Bound;
 use crate::parse::definition::Reindexed;
-use crate::pgcatalog::{Names, class_for};
+use crate::pgcatalog::class_for;
 use crate::quote::quote_identifier;
-use crate::registry::Registry;
+use crate::registry::{Registry, extension};
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState, extension};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CreateIndex, Expr, Ident, IndexColumn as AstColumn, ObjectName, OrderBySort};
 
 pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Result<String> {
@@ -211,7 +213,7 @@ pub(super) fn index_column(
         None => table.columns[resolved.column as usize - 1].ty,
     };
     resolved.collation = match under {
-        Some(_) => rewrite::collated(cx, ty, under)?.collation,
+        Some(_) => binding::collated(cx, ty, under)?.collation,
         None => Oid::NONE,
     };
     let TypeRef { oid: base, typmod, .. } = cx.txn.catalog().snapshot().base_type(ty);

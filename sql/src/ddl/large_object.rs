@@ -1,9 +1,9 @@
 //! Large objects in the statements about all kinds of objects: who may have them, and what they are for.
 
 use super::{owner, role};
-use crate::exec::ExecContext;
-use crate::large_object::missing;
-use crate::large_object::store::{self, LargeObject};
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::missing;
+use crate::exec::access::large_object::store::{self, LargeObject};
 use crate::parse::definition::LargeObjectChange;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -5,7 +5,7 @@ use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
 use super::table::{Definition, owned_sequence};
 use crate::catalog::{Column, Descriptor, IndexColumn, IndexDescriptor, IndexState, SequenceDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::privilege::Object;
 use crate::words::{Deferral, Privileges};

@@ -1,8 +1,7 @@
 //! Names in DDL: folding, qualification, and names that PostgreSQL makes up.
 
-use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
-use crate::pgcatalog::virtual_named;
+use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TableDescriptor, virtual_named};
+use crate::exec::access::ExecContext;
 use crate::privilege::object::require_schema;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};

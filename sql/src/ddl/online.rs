@@ -6,8 +6,8 @@ use super::index::NewIndex;
 use super::names::made_up;
 use super::rewrite::codec;
 use crate::catalog::{Descriptor, IndexDescriptor, IndexState, Persistence, TableDescriptor};
-use crate::exec::{ExecContext, Steps, TableReader};
-use crate::jobs::JobRecord;
+use crate::exec::access::{ExecContext, Steps, TableReader};
+use crate::shared::JobRecord;
 use crate::{Oid, Result};
 
 /// Blocks of a table that is read at once while its writers wait: some milliseconds.

@@ -1,14 +1,14 @@
 //! Ownership: ALTER … OWNER TO, REASSIGN OWNED, DROP OWNED, and what keeps a role from being dropped.
 
 use super::{change, dependency, drop, large_object, role};
+use crate::bind::Names;
 use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor, Policy, RoleDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
+use crate::info::SessionInfo;
 use crate::parse::access::RoleName;
-use crate::pgcatalog::Names;
 use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;
 use crate::privilege::{Object, default, member};
-use crate::session::SessionInfo;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

@@ -1,17 +1,17 @@
 //! Partitioned tables. A partition has no storage: it is the rows of its table between its bounds.
 
+use super::binding::bind_text;
 use super::names::{fold, table as table_named};
 use super::{change, column, create_as, index, rewrite, table as tables};
 use crate::bind::{self, BindContext, Kept, ParamTypes, bind_stored_condition};
 use crate::catalog::store::encode;
 use crate::catalog::{
     CatalogSnapshot, CheckConstraint, Column, Descriptor, IndexColumn, Partition, PartitionBound,
-    PartitionKey, PartitionStrategy, RangeEdge, RowSecurity, TableDescriptor, within,
+    PartitionKey, PartitionStrategy, RangeEdge, RowSecurity, TableDescriptor, schema_name, within,
 };
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::Bound;
-use crate::node::schema_name;
 use crate::parse::definition::AlterAction;
 use crate::plan::{Around, PlanContext, plan_modify};
 use crate::quote::{quote_identifier, quote_literal};
@@ -171,7 +171,7 @@ fn edges(
 
 /// The value of an expression as one of a column.
 fn constant(cx: &ExecContext<'_>, column: &Column, text: &str) -> Result<Datum> {
-    let expr = rewrite::bind_text(cx, text, None, column.ty)?;
+    let expr = bind_text(cx, text, None, column.ty)?;
     compile(&expr, &|_| None)?.eval(&EvalContext { call: cx.call(), params: &[] }, &[])
 }
 

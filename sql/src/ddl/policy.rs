@@ -1,12 +1,12 @@
 //! Row security: policies of a table (see `bind::security` for what they do).
 
+use super::binding::with_binder;
 use super::names::{self, find, fold, no_relation, table};
-use super::rewrite::with_binder;
 use super::stored::named_by_oid;
 use super::{change, index, partition, role};
 use crate::bind::{bind_policy, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::access::RoleName;
 use crate::parse::definition::{CreatePolicy, PolicyTerms};
 use crate::words::PolicyCommand;

@@ -1,14 +1,14 @@
 //! CREATE TYPE AS RANGE: the type, its multirange, and the functions that construct their values.
 
+use super::binding::{self, resolve_type};
 use super::names::{display, parts};
-use super::{function, rewrite, temporary, types};
-use crate::bind::with_language;
-use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition};
-use crate::exec::ExecContext;
+use super::{function, temporary, types};
+use crate::bind::{Names, with_language};
+use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
+use crate::exec::access::ExecContext;
 use crate::parse::definition::Parameters;
-use crate::pgcatalog::{Names, class_for};
+use crate::pgcatalog::class_for;
 use crate::registry::{RangeRow, Registry};
-use crate::table::has_key;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -58,7 +58,7 @@ pub(super) async fn create(name: &ObjectName, given: &Parameters, cx: &mut ExecC
 /// The type of the elements, under its collation.
 fn element(given: &Parameters, cx: &ExecContext<'_>) -> Result<TypeRef> {
     let missing = || SqlError::new(SqlState::SYNTAX_ERROR, "type attribute \"subtype\" is required");
-    let ty = rewrite::resolve_type(cx, given.ty("subtype").ok_or_else(missing)?)?;
+    let ty = resolve_type(cx, given.ty("subtype").ok_or_else(missing)?)?;
     let catalog = cx.txn.catalog().snapshot();
     let shown = Names { catalog, session: cx.info }.type_shown(ty.oid);
     if Registry::get().type_by_oid(ty.oid).is_some_and(|row| row.category == 'P') {
@@ -81,7 +81,7 @@ fn element(given: &Parameters, cx: &ExecContext<'_>) -> Result<TypeRef> {
         let message = "range collation specified but subtype does not support collation";
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
-    let ty = rewrite::collated(cx, ty, given.object("collation"))?;
+    let ty = binding::collated(cx, ty, given.object("collation"))?;
     match with_language(ty.collation) {
         Some(_) => Err(SqlError::not_built("a range under this collation")),
         None => Ok(ty),

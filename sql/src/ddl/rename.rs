@@ -5,7 +5,7 @@ use super::stored::StoredText;
 use super::{change, constraint as constraints, index};
 use crate::bind::{bind_policy, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// How many of the expressions that tables keep do not bind.

@@ -1,19 +1,21 @@
 //! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a successor, which a job fills beside its
 //! readers and writers (`table::successor`, `jobs`). Otherwise the rows are written anew at once.
 
+use super::binding::{self, bind_default, bind_text, resolve_type};
 use super::column::sequence_of;
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
 use super::{
     change, composite, constraint, exclusion, foreign_key, index, online, rewrite, sequence, stored,
 };
+use crate::bind::Names;
 use crate::catalog::{Descriptor, SuccessorDescriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::expr::compile;
 use crate::ir::Expr;
-use crate::jobs::{JobKind, JobRecord};
 use crate::parse::definition::SequenceOption;
 use crate::plan::ColumnSource;
+use crate::shared::{JobKind, JobRecord};
 use crate::table::{Successor, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -28,7 +30,7 @@ pub(super) async fn alter(
     (data_type, collation): (&DataType, Option<&ObjectName>),
     using: Option<String>,
 ) -> Result<()> {
-    let to = rewrite::collated(cx, rewrite::resolve_type(cx, data_type)?, collation)?;
+    let to = binding::collated(cx, resolve_type(cx, data_type)?, collation)?;
     composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
     refuse_users(cx, &table, at)?;
     exclusion::refuse_type(cx, &table, at as i16 + 1)?;
@@ -37,7 +39,7 @@ pub(super) async fn alter(
         Some(using) => stored::kept_text(cx, using.clone(), Some(&table)),
         None => format!("\"{}\"", name.replace('"', "\"\"")),
     };
-    let value = match rewrite::bind_text(cx, &text, Some(&table), to) {
+    let value = match bind_text(cx, &text, Some(&table), to) {
         Ok(expr) => Ok(expr),
         Err(error) => match row_value::statement(cx, using.as_deref().unwrap_or(&text), &table, to, &error) {
             Some(statement) if using.is_some() => Err(statement),
@@ -142,7 +144,7 @@ fn check_default(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize, to: T
     let column = &table.columns[at];
     let Some(default) = &column.default else { return Ok(()) };
     let as_before = format!("({default})::{}", type_name(cx, column.ty));
-    rewrite::bind_default(cx, &as_before, to).map(drop).map_err(|_| {
+    bind_default(cx, &as_before, to).map(drop).map_err(|_| {
         let (name, ty) = (&column.name, type_name(cx, to));
         let message = format!("default for column \"{name}\" cannot be cast automatically to type {ty}");
         SqlError::new(SqlState::DATATYPE_MISMATCH, message)
@@ -157,7 +159,7 @@ fn holds_all(from: TypeRef, to: TypeRef) -> bool {
 }
 
 fn type_name(cx: &ExecContext<'_>, ty: TypeRef) -> String {
-    crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(ty.oid, -1)
+    Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(ty.oid, -1)
 }
 
 fn cannot_cast(

@@ -3,74 +3,19 @@
 use super::change;
 use super::fill::Filler;
 use super::row_value::RowValue;
-use crate::bind::{BindContext, ParamTypes};
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
-use crate::exec::{ExecContext, TableReader};
-use crate::expr::{Compiled, EvalContext};
-use crate::ir::Expr;
-use crate::kernels::CallContext;
-use crate::node::duplicate_key_of;
-use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::catalog::{Descriptor, TableDescriptor};
+use crate::exec::access::{ExecContext, TableReader};
+use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::table::{TableCodec, contains_nulls};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
-
-/// Runs `bind` with what binding inside DDL sees; there are no parameters.
-pub(super) fn with_binder<T>(
-    cx: &ExecContext<'_>,
-    bind: impl FnOnce(&mut BindContext<'_>) -> Result<T>,
-) -> Result<T> {
-    let mut params = ParamTypes::declared(&[]);
-    bind(&mut BindContext {
-        catalog: cx.txn.catalog().snapshot(),
-        search_path: &cx.info.search_path,
-        session: cx.info,
-        params: &mut params,
-    })
-}
-
-/// A column type as the catalog of this transaction knows it.
-pub(super) fn resolve_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -> Result<TypeRef> {
-    with_binder(cx, |bind_cx| crate::bind::resolve_type(bind_cx, ty))
-}
-
-/// A type under the collation that its column asks for, if it does.
-pub(super) fn collated(
-    cx: &ExecContext<'_>,
-    ty: TypeRef,
-    collation: Option<&sqlparser::ast::ObjectName>,
-) -> Result<TypeRef> {
-    let Some(collation) = collation else { return Ok(ty) };
-    let under = with_binder(cx, |bind_cx| crate::bind::collated(bind_cx, ty, collation))?;
-    Ok(TypeRef { collation: under.collation, ..ty })
-}
-
-/// An expression given as text, coerced to `want`, over the columns of `table`.
-pub(super) fn bind_text(
-    cx: &ExecContext<'_>,
-    text: &str,
-    table: Option<&TableDescriptor>,
-    want: TypeRef,
-) -> Result<Expr> {
-    with_binder(cx, |bind_cx| crate::bind::bind_expr_text(bind_cx, text, table, Some(want)))
-}
-
-/// A column's default: 0A000 when it wants to read a column.
-pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Result<Expr> {
-    bind_text(cx, text, None, ty).map_err(|error| match error.code() {
-        SqlState::UNDEFINED_COLUMN => SqlError::new(
-            SqlState::FEATURE_NOT_SUPPORTED,
-            "cannot use column reference in DEFAULT expression",
-        ),
-        _ => error,
-    })
-}
 
 /// The codec of a table as this transaction sees it.
 pub(super) fn codec(cx: &ExecContext<'_>, table: Oid) -> Result<Arc<TableCodec>> {
     let catalog = cx.txn.catalog().snapshot();
     let table = catalog.table(table).ok_or_else(|| SqlError::internal("table vanished during DDL"))?;
-    catalog.codec(table.oid)
+    TableCodec::of(catalog, table.oid)
 }
 
 /// Writes the entries of one index for every row that exists, own writes included. Its expressions are computed for the
@@ -94,18 +39,6 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
     }
     cx.info.end_behalf(&owner);
     filler.finish(cx).await
-}
-
-/// 23505 as PostgreSQL words it while an index is built.
-pub(crate) fn could_not_create(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> SqlError {
-    let name = catalog.index(index).map_or_else(String::new, |i| i.name.clone());
-    let error =
-        SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
-            .with_constraint(name);
-    match duplicate_key_of(catalog, index, key) {
-        Some(values) => error.with_detail(format!("Key {values} is duplicated.")),
-        None => error,
-    }
 }
 
 /// Moves every row into fresh storage, as the table's new descriptor says: another key, other columns.
@@ -139,7 +72,7 @@ pub(super) async fn rewrite_rows(
             if let Some(column) =
                 new.live_columns().find(|c| c.not_null && values[c.number as usize - 1].is_null())
             {
-                return Err(super::constraint::contains_nulls(&new, column.number as usize - 1));
+                return Err(contains_nulls(&new, column.number as usize - 1));
             }
             write_row(cx, &mut filler, &codec, &values, &of_owner).await?;
         }
@@ -210,7 +143,7 @@ pub(super) async fn refuse_nulls(
         cx.cancel.check()?;
         while let Some((_, values)) = rows.next_row(&codec)? {
             if values[column].is_null() {
-                return Err(super::constraint::contains_nulls(table, column));
+                return Err(contains_nulls(table, column));
             }
         }
     }

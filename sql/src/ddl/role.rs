@@ -2,7 +2,7 @@
 
 use super::{change, names, owner};
 use crate::catalog::{Descriptor, Membership, RoleDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::access::{MembershipChange, RoleName, RoleOption};
 use crate::privilege::member::{self, DATABASE_OWNER};
 use crate::types::{Datum, TypeRef};

@@ -1,12 +1,13 @@
 //! ALTER and DROP of functions and procedures.
 
+use super::binding::resolve_type;
 use super::dependency::{Object, required_by};
 use super::names::{display, fold, new_schema, parts};
-use super::{change, drop, extension, function, owner, rewrite, setting};
+use super::{change, drop, extension, function, owner, setting};
+use crate::bind::Names;
 use crate::catalog::{Descriptor, FunctionDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
-use crate::pgcatalog::Names;
 use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -123,12 +124,12 @@ fn refuse_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<(
 /// The same for one that is among an extension's rows.
 fn refuse_brought(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
     let Some(args) = &name.args else { return Ok(()) };
-    let types = args.iter().map(|ty| Ok(rewrite::resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
+    let types = args.iter().map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
     let last = parts(&name.name)?.pop().unwrap_or_default();
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let all = Registry::get().extension_procs_named(&last).iter();
     let found = all.filter(|row| *row.args == types[..]).find(|row| names.is_in_path(row.oid));
-    match found.and_then(|row| crate::extension::bringing(row.oid)) {
+    match found.and_then(|row| crate::registry::extension::bringing(row.oid)) {
         Some(extension) => Err(required(&format!("{last}({})", shown(&types, cx)), extension.name)),
         None => Ok(()),
     }
@@ -190,7 +191,7 @@ fn missing(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> SqlEr
 /// `function name(types)`, as the statement has it.
 fn named(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> Result<String> {
     let given = name.args.iter().flatten();
-    let types = given.map(|ty| Ok(rewrite::resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
+    let types = given.map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
     Ok(format!("{} {}({})", kind.word(), display(&name.name), shown(&types, cx)))
 }
 

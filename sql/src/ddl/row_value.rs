@@ -1,14 +1,14 @@
 //! A column's new values when all rows are written anew, each out of the old row. USING may call functions whose bodies
 //! are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
-use super::rewrite::with_binder;
-use crate::bind::{self, NamedParam, ParamTypes};
+use super::binding::with_binder;
+use crate::bind::{self, NamedParam, Names, ParamTypes};
 use crate::catalog::TableDescriptor;
-use crate::exec::source::column_value;
-use crate::exec::{self, ExecContext, Piece, Plans};
+use crate::exec::access::{ExecContext, check_domain, run_inner};
+use crate::exec::write::source::column_value;
 use crate::expr::EvalContext;
-use crate::pgcatalog::Names;
-use crate::plan::ColumnSource;
+use crate::parse::Piece;
+use crate::plan::{ColumnSource, Plans};
 use crate::types::{self, Coercion, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -98,20 +98,15 @@ impl RowValue {
         let whole = Datum::Record(Arc::new(types::Record { fields, names }));
         let values = each().chain([whole]).chain(each()).collect();
         let outer = cx.txn.outer_statement();
-        let answered = Box::pin(exec::run_inner(
-            &statement.plans,
-            &statement.text,
-            statement.params.clone(),
-            values,
-            cx,
-        ))
-        .await;
+        let answered =
+            Box::pin(run_inner(&statement.plans, &statement.text, statement.params.clone(), values, cx))
+                .await;
         cx.txn.resume(outer);
         let value = answered?.rows.pop().and_then(|mut row| row.pop()).unwrap_or(Datum::Null);
         let catalog = cx.txn.catalog().snapshot();
         let domain = catalog.domain(statement.to.oid).map(|_| statement.to.oid);
         let value = types::apply_typmod(catalog.base_type(statement.to), value, Coercion::Assignment)?;
-        exec::check_domain(domain, &value, cx)?;
+        check_domain(domain, &value, cx)?;
         Ok(value)
     }
 }

@@ -3,7 +3,7 @@
 use super::names::{fold, parts, schema_named};
 use super::{change, owner, role};
 use crate::catalog::{Descriptor, SchemaDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::access::RoleName;
 use crate::parse::definition::AlterAction;
 use crate::privilege::Object;

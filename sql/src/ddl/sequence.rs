@@ -1,9 +1,11 @@
 //! CREATE and ALTER SEQUENCE, and the sequences of serial and identity columns.
 
+use super::binding::resolve_type;
 use super::names::{self, parts};
 use super::{change, temporary};
+use crate::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
 use crate::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
@@ -53,12 +55,6 @@ pub(super) async fn alter(
     change::replace(cx, Descriptor::Sequence(sequence)).await
 }
 
-/// A sequence that counts on where it stands, with the bounds of another type.
-pub(crate) fn retyped(mut sequence: SequenceDescriptor, ty: Oid) -> Result<SequenceDescriptor> {
-    bounds(&mut sequence, &Given { ty: Some(ty), ..Given::default() }, Purpose::Change)?;
-    Ok(sequence)
-}
-
 /// `OWNED BY table.column`.
 fn owner_column(
     name: &ObjectName,
@@ -103,25 +99,6 @@ pub(super) fn of_type(ty: Oid) -> SequenceDescriptor {
     }
 }
 
-fn type_bounds(ty: Oid) -> (i64, i64) {
-    match ty {
-        Oid::INT2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
-        Oid::INT4 => (i64::from(i32::MIN), i64::from(i32::MAX)),
-        _ => (i64::MIN, i64::MAX),
-    }
-}
-
-/// Whether a sequence takes the defaults for what is not given.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    New,
-    Change,
-}
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
-
 /// Applies options in PostgreSQL's order: type, increment, bounds, start, restart; checks them against
 /// each other.
 pub(super) async fn apply(
@@ -133,7 +110,7 @@ pub(super) async fn apply(
     let mut given = Given::default();
     for option in options {
         match option {
-            SequenceOption::As(ty) => given.ty = Some(super::rewrite::resolve_type(cx, ty)?.oid),
+            SequenceOption::As(ty) => given.ty = Some(resolve_type(cx, ty)?.oid),
             SequenceOption::IncrementBy(value) => sequence.increment = *value,
             SequenceOption::MinValue(value) => given.min = Some(*value),
             SequenceOption::MaxValue(value) => given.max = Some(*value),
@@ -154,51 +131,6 @@ pub(super) async fn apply(
     start(sequence, &given, purpose)?;
     if sequence.cache <= 0 {
         return Err(invalid(format!("CACHE ({}) must be greater than zero", sequence.cache)));
-    }
-    Ok(())
-}
-
-/// What the options say; the inner `None` is the word NO, or no value.
-#[derive(Default)]
-struct Given {
-    ty: Option<Oid>,
-    min: Option<Option<i64>>,
-    max: Option<Option<i64>>,
-    start: Option<i64>,
-    restart: Option<Option<i64>>,
-}
-
-fn bounds(sequence: &mut SequenceDescriptor, given: &Given, purpose: Purpose) -> Result<()> {
-    let (mut reset_min, mut reset_max) = (false, false);
-    if let Some(ty) = given.ty {
-        if !matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8) {
-            return Err(invalid("sequence type must be smallint, integer, or bigint".into()));
-        }
-        let (low, high) = type_bounds(sequence.ty);
-        (reset_min, reset_max) = (sequence.min == low, sequence.max == high);
-        sequence.ty = ty;
-    }
-    let (low, high) = type_bounds(sequence.ty);
-    let ascending = sequence.increment > 0;
-    match given.max {
-        Some(Some(max)) => sequence.max = max,
-        None if purpose == Purpose::Change && !reset_max => {}
-        _ => sequence.max = if ascending || reset_max { high } else { -1 },
-    }
-    match given.min {
-        Some(Some(min)) => sequence.min = min,
-        None if purpose == Purpose::Change && !reset_min => {}
-        _ => sequence.min = if !ascending || reset_min { low } else { 1 },
-    }
-    for (bound, word) in [(sequence.max, "MAXVALUE"), (sequence.min, "MINVALUE")] {
-        if !(low..=high).contains(&bound) {
-            let name = crate::types::format_type(sequence.ty, -1);
-            return Err(invalid(format!("{word} ({bound}) is out of range for sequence data type {name}")));
-        }
-    }
-    if sequence.min >= sequence.max {
-        let (min, max) = (sequence.min, sequence.max);
-        return Err(invalid(format!("MINVALUE ({min}) must be less than MAXVALUE ({max})")));
     }
     Ok(())
 }

@@ -4,11 +4,11 @@
 use super::role::{by_oid, denied, may_manage_roles, refuse_reserved_change, refuse_superuser, resolve};
 use super::{change, names};
 use crate::catalog::{Descriptor, RoleDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
+use crate::info::role::{NONE, may_authorize, may_become};
 use crate::parse::access::{RoleName, SettingOwner};
 use crate::parse::definition::SettingClause;
-use crate::session::role::{NONE, may_authorize, may_become};
-use crate::session::settings::{Settings, Source, find, unknown};
+use crate::settings::{self, Settings, Source, find, unknown};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn keep(
@@ -20,7 +20,7 @@ pub(super) async fn keep(
     let (mut holder, member) = holder(of, cx)?;
     let value = match (name, values) {
         (Some(name), Some(values)) => {
-            let value = crate::session::joined(name, values)?;
+            let value = settings::joined(name, values)?;
             check_setting(name, &value, cx)?;
             Some(value)
         }
@@ -93,7 +93,7 @@ pub(super) fn change_clause(
             return Ok(());
         }
         SettingClause::Reset(name) => return reset(settings, name, cx),
-        SettingClause::Set { name, values } => (name, crate::session::joined(name, values)?),
+        SettingClause::Set { name, values } => (name, settings::joined(name, values)?),
         SettingClause::Current(name) => {
             let value = cx.info.settings.get(&name.to_lowercase()).cloned();
             (name, value.ok_or_else(|| unknown(name))?)

@@ -4,7 +4,7 @@ use super::names::{display, fold, missing, parts, path, schema_named, table, tar
 use super::{change, index};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::CreateStatistics;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};

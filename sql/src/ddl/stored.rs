@@ -1,12 +1,10 @@
 //! Expressions that descriptors keep as SQL text: defaults, checks, generated columns, index columns, policies,
 //! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
 
-use super::rewrite::{bind_default, with_binder};
-use crate::bind::{
-    bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called, kept_function,
-};
-use crate::catalog::{CatalogSnapshot, TableDescriptor};
-use crate::exec::ExecContext;
+use super::binding::{bind_default, with_binder};
+use crate::bind::{bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called};
+use crate::catalog::{CatalogSnapshot, NEXTVAL, TableDescriptor, kept_function};
+use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::quote::quote_identifier;
@@ -190,7 +188,7 @@ pub(super) fn default_text(
 fn next_of(expr: &Expr) -> Option<&Expr> {
     match &expr.kind {
         ExprKind::Cast { arg, .. } => next_of(arg),
-        ExprKind::Call { function, args, .. } if *function == crate::kernels::NEXTVAL => args.first(),
+        ExprKind::Call { function, args, .. } if *function == NEXTVAL => args.first(),
         _ => None,
     }
 }

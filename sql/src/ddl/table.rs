@@ -1,11 +1,13 @@
 //! CREATE TABLE.
 
+use super::binding::{self, bind_text, resolve_type};
 use super::names::{fold, made_up};
 use super::{change, composite, constraint, like, partition, sequence, stored, temporary, typed, volatility};
+use crate::catalog::sequences::Purpose;
 use crate::catalog::{
     Column, Descriptor, Identity, Persistence, RowLayout, SequenceDescriptor, TableDescriptor,
 };
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::ir::ExprKind;
 use crate::parse::definition::SequenceOption;
 use crate::parse::lexer::offset_of;
@@ -219,7 +221,7 @@ pub(super) async fn add_column(
     let serial = serial_type(&column.data_type);
     let number = new_column(definition, fold(&column.name), cx, |cx| match serial {
         Some(oid) => Ok(TypeRef::of(oid)),
-        None => super::rewrite::resolve_type(cx, &column.data_type),
+        None => resolve_type(cx, &column.data_type),
     })?;
     if let Some(ty) = serial {
         column_mut(definition, number).not_null = true;
@@ -261,7 +263,7 @@ pub(super) fn settle_generated(table: &mut TableDescriptor, at: usize, cx: &Exec
     let text = stored::kept_text(cx, text, Some(&*table));
     table.columns[at].generated = Some(text.clone());
     let refused = |message| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
-    let expr = super::rewrite::bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
+    let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
     let mut generated = None;
     expr.walk(&mut |e| {
         if let ExprKind::Column(c) = &e.kind {
@@ -322,7 +324,7 @@ pub(super) async fn owned_sequence(
         temporary: definition.table.persistence == Persistence::Temporary,
         ..sequence::of_type(ty)
     };
-    sequence::apply(&mut sequence, options, sequence::Purpose::New, cx).await?;
+    sequence::apply(&mut sequence, options, Purpose::New, cx).await?;
     definition.sequences.push(sequence);
     Ok(oid)
 }
@@ -342,7 +344,7 @@ pub(super) async fn apply_option(
             column.default = stored::default_text(cx, expr, column.ty)?;
         }
         ColumnOption::Collation(collation) => {
-            let ty = super::rewrite::collated(cx, column.ty, Some(collation))?;
+            let ty = binding::collated(cx, column.ty, Some(collation))?;
             column.ty = ty;
         }
         ColumnOption::Generated { generated_as, sequence_options, generation_expr, .. } => {

@@ -6,12 +6,11 @@ use super::fill::Filler;
 use crate::catalog::store::insert;
 use crate::catalog::{
     CatalogSnapshot, DatabaseDescriptor, Descriptor, SequenceDescriptor, SequencePosition, TEMPORARY_SCHEMA,
-    TableDescriptor,
+    TableDescriptor, storage_of,
 };
-use crate::exec::ExecContext;
-use crate::large_object::store::spans as large_objects;
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store::spans as large_objects;
 use crate::privilege::member::has_rights_of;
-use crate::table::storage_of;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::engine::{Direction, Span};

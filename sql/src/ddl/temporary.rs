@@ -3,11 +3,11 @@
 
 use super::names::{parts, qualified, target as permanent_target};
 use super::{change, dependency};
+use crate::bind::Names;
 use crate::catalog::{Descriptor, SchemaDescriptor};
-use crate::exec::ExecContext;
-use crate::pgcatalog::Names;
+use crate::exec::access::ExecContext;
+use crate::info::Behalf;
 use crate::privilege::Object;
-use crate::session::info::Behalf;
 use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

@@ -3,8 +3,8 @@
 use super::names::{self, display, fold};
 use super::{change, function};
 use crate::catalog::{Descriptor, TableDescriptor, Trigger, TriggerConstraint};
-use crate::exec::ExecContext;
-use crate::ir::{ExprKind, RangeIndex};
+use crate::exec::access::ExecContext;
+use crate::ir::{ExprKind, FromIndex};
 use crate::parse::definition::CreateTrigger;
 use crate::plan::trigger_condition;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
@@ -134,13 +134,13 @@ fn check_condition(
             let event = |event| trigger.events.contains(&event);
             let message = match column.range {
                 _ if !trigger.each_row => "statement trigger's WHEN condition cannot reference column values",
-                RangeIndex(0) if event(TriggerEvent::Insert) => {
+                FromIndex(0) if event(TriggerEvent::Insert) => {
                     "INSERT trigger's WHEN condition cannot reference OLD values"
                 }
-                RangeIndex(1) if event(TriggerEvent::Delete) => {
+                FromIndex(1) if event(TriggerEvent::Delete) => {
                     "DELETE trigger's WHEN condition cannot reference NEW values"
                 }
-                RangeIndex(1) if column.column < 0 && trigger.timing == TriggerTiming::Before => {
+                FromIndex(1) if column.column < 0 && trigger.timing == TriggerTiming::Before => {
                     "BEFORE trigger's WHEN condition cannot reference NEW system columns"
                 }
                 _ => return,

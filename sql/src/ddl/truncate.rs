@@ -2,7 +2,8 @@
 
 use super::{change, index, names, partition, table};
 use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
-use crate::exec::{ExecContext, trigger};
+use crate::exec::access::ExecContext;
+use crate::exec::write::trigger;
 use crate::privilege::Object;
 use crate::words::{Privileges, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -4,7 +4,7 @@ use super::names::{display, fold};
 use super::table::{Definition, apply_option, new_column};
 use super::{change, types};
 use crate::catalog::{CatalogSnapshot, CompositeDescriptor, Descriptor, TableDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, DataType, ObjectName};

@@ -4,14 +4,17 @@ use super::names::{display, fold, missing, new_schema, parts, path, schema_named
 use super::stored::{granted_text, kept_text};
 use super::{change, composite, drop, owner, rewrite, temporary};
 use crate::catalog::{
-    CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor,
+    CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
-use crate::exec::{ExecContext, TableReader};
-use crate::expr::{EvalContext, domain_row};
+use crate::exec::access::{ExecContext, TableReader};
+use crate::expr::EvalContext;
 use crate::parse::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
 use crate::types::EnumValue;
 
-use crate::{Oid, Result, SqlError, SqlState, extension};
+use super::binding::{self, bind_default, resolve_type};
+use crate::bind::Names;
+use crate::registry::extension;
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName, TableConstraint};
 use std::sync::Arc;
 
@@ -73,11 +76,11 @@ pub(super) async fn add_at(
 }
 
 pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_>) -> Result<()> {
-    let base = rewrite::collated(cx, rewrite::resolve_type(cx, &create.base)?, create.collation.as_ref())?;
+    let base = binding::collated(cx, resolve_type(cx, &create.base)?, create.collation.as_ref())?;
     let mut domain = Domain { base, not_null: create.not_null, default: None, checks: vec![] };
     if let Some(default) = &create.default {
         let text = kept_text(cx, default.to_string(), None);
-        rewrite::bind_default(cx, &text, base)?;
+        bind_default(cx, &text, base)?;
         domain.default = Some(text);
     }
     let name = parts(&create.name)?.pop().unwrap_or_default();
@@ -180,7 +183,7 @@ pub(super) async fn alter(
 pub(super) fn shown(object: &Descriptor, cx: &ExecContext<'_>) -> String {
     match object {
         Descriptor::Type(_) | Descriptor::Composite(_) => {
-            let names = crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+            let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
             names.format_type(object.oid(), -1)
         }
         _ => object.name().to_owned(),
@@ -269,7 +272,7 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
         AlterAction::Default { value, .. } => {
             let text = value.as_ref().map(|value| kept_text(cx, value.to_string(), None));
             if let Some(text) = &text {
-                rewrite::bind_default(cx, text, domain.base)?;
+                bind_default(cx, text, domain.base)?;
             }
             domain.default = text;
         }

@@ -1,10 +1,11 @@
 //! CREATE VIEW.
 
+use super::binding::with_binder;
 use super::names::fold;
-use super::{change, rewrite, temporary};
-use crate::bind::{bind_stored, output_type};
+use super::{change, temporary};
+use crate::bind::{Names, bind_stored, output_type};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::ir::Query;
 use crate::parse::Statement;
 use crate::parse::definition::CreateView;
@@ -73,7 +74,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    rewrite::with_binder(cx, |bind_cx| bind_stored(bind_cx, query))
+    with_binder(cx, |bind_cx| bind_stored(bind_cx, query))
 }
 
 pub(super) fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool {
@@ -112,7 +113,7 @@ fn refuse_other_columns(cx: &ExecContext<'_>, old: &[Column], new: &[Column]) ->
     if new.len() < old.len() {
         return Err(refused("cannot drop columns from view".to_owned()));
     }
-    let names = crate::pgcatalog::Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     for (old, new) in old.iter().zip(new) {
         if old.name != new.name {
             let message = format!("cannot change name of view column \"{}\" to \"{}\"", old.name, new.name);

@@ -1,10 +1,10 @@
 //! Indexes and generated columns need expressions that always have the same value for the same row.
 
-use super::rewrite::with_binder;
+use super::binding::with_binder;
 use crate::Result;
 use crate::bind::{bind_shown, changes, may_change};
 use crate::catalog::TableDescriptor;
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::ir::Expr;
 
 /// As `may_change`, for an expression that is kept as `text`. What a function of the user says of itself goes before what

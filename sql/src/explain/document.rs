@@ -1,8 +1,8 @@
 //! The forms with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered
 //! document first.
 
-use super::{Detail, Node, Options};
 use crate::parse::ExplainFormat;
+use crate::plan::explain::{Detail, Node, Options};
 use std::fmt::Write;
 
 enum Value {

@@ -1,11 +1,12 @@
 //! Plans of a nested loop (`plan::nested`) as steps: the reads inside each other, then groups, order and LIMIT.
 
-use super::point::{limited, table};
-use super::{Detail, Estimate, ExplainPlan, Node, OPERATOR_COST, ROW_COST, Relation};
-use crate::exec::ExecContext;
+use super::row::{limited, table};
+use crate::bind::Names;
+use crate::catalog::virtual_table_by_oid;
+use crate::exec::access::ExecContext;
 use crate::ir::{Expr, ExprKind, Query, SortKey};
-use crate::pgcatalog::Names;
-use crate::pgcatalog::{query_expression, virtual_table_by_oid};
+use crate::pgcatalog::query_expression;
+use crate::plan::explain::{Detail, Estimate, ExplainPlan, Node, OPERATOR_COST, ROW_COST, Relation};
 use crate::plan::{CatalogRead, NestedPlan, NestedQuery, NestedSource, NestedTable};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};

@@ -1,8 +1,8 @@
 //! `Output` of EXPLAIN VERBOSE: at each step those of the query's values that the tables below it supply. Clients tell from it
 //! which columns an outer join may make null.
 
-use super::{Detail, Node};
 use crate::ir::{Expr, ExprKind, Query};
+use crate::plan::explain::{Detail, Node};
 
 /// A value's text, and the aliases of what it reads.
 type Value<'q> = (String, Vec<&'q str>);

@@ -1,11 +1,12 @@
 //! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{Actual, ExplainPlan, Node, document, nested, output, point, text};
-use crate::exec::{self, ExecContext, Progress, RowSink};
+use super::{document, nested, output, row as point, text};
+use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::exec::batch as relational;
 use crate::parse::ExplainFormat;
 use crate::pgcatalog::query_expression;
-use crate::plan::{PartsPlan, PlanKind};
-use crate::relational;
+use crate::plan::explain::{Actual, ExplainPlan, Node};
+use crate::plan::{PartsPlan, PlanKind, may_be_short};
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use std::time::Instant;
@@ -47,10 +48,8 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let mut planning = explain.planning;
     let mut execution = None;
     let relational = match &explain.plan.kind {
-        PlanKind::Nested(plan) if exec::may_be_short(plan, &cx.txn.view(cx.node), &cx.node.statistics)? => {
-            None
-        }
-        _ => explain.plan.relational(),
+        PlanKind::Nested(plan) if may_be_short(plan, &cx.txn.view(cx.node), &cx.node.statistics)? => None,
+        _ => explain.plan.batch(),
     };
     let mut root = match relational {
         Some(query) => {
@@ -97,7 +96,7 @@ async fn steps(
         PlanKind::Select(select) => point::select(explain, select, params, cx),
         PlanKind::Nested(plan) => nested::nested(explain, plan, params, cx),
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
-        PlanKind::Relational(query) => point::planned(explain, query, params, cx).await,
+        PlanKind::Batch(query) => point::planned(explain, query, params, cx).await,
         PlanKind::Parts(plan) => Box::pin(parts(explain, plan, params, cx)).await,
         PlanKind::Call(_) => Ok(Node::new("Result")),
         PlanKind::Denied(error) => Err(error.clone()),
@@ -129,7 +128,7 @@ async fn parts(
     Ok(root)
 }
 
-/// Runs a plan of the point path; its steps hand every row straight on, so they share their figures.
+/// Runs a plan of the row executor; its steps hand every row straight on, so they share their figures.
 async fn measure(
     explain: &ExplainPlan,
     root: &mut Node,
@@ -138,8 +137,7 @@ async fn measure(
 ) -> Result<std::time::Duration> {
     let mut count = Count::default();
     let begun = Instant::now();
-    let mut execution = exec::start(&explain.plan, params.to_vec());
-    while !matches!(Box::pin(execution.run(cx, None, &mut count)).await?, Progress::Done(_)) {}
+    cx.runner.run_plan(&explain.plan, params.to_vec(), cx, &mut count).await?;
     let taken = begun.elapsed();
     let first = count.first.map_or(taken, |at| at.duration_since(begun));
     let actual = Actual {

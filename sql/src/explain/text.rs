@@ -1,6 +1,6 @@
 //! The text form: one line a step, its details below, indented as PostgreSQL indents them.
 
-use super::{Detail, Node, Options};
+use crate::plan::explain::{Detail, Node, Options};
 
 pub(super) fn lines(root: &Node, options: &Options) -> Vec<String> {
     let mut out = vec![];

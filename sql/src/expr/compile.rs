@@ -1,9 +1,10 @@
 //! The binder's tree compiled for evaluation.
 
+use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
 use crate::ir::{
-    ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, SPREAD,
-    Subscript,
+    ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
+    RowCompareOp, SPREAD, Subscript,
 };
 use crate::registry::Registry;
 use crate::types::scalar::is_oid_like;
@@ -229,7 +230,12 @@ fn relabel(node: Node, from: Oid, to: Oid) -> Node {
     if is_oid_like(from) == is_oid_like(to) {
         return node;
     }
-    let callee = Callee { run: kernels::cast::relabel, strict: true, args: Box::new([from]), result: to };
+    let callee = Callee {
+        run: Builtin::Kernel(kernels::cast::relabel),
+        strict: true,
+        args: Box::new([from]),
+        result: to,
+    };
     Node::Call { callee, args: vec![node] }
 }
 
@@ -239,7 +245,7 @@ fn coercion(explicit: bool) -> Coercion {
 
 fn callee<'e>(function: Oid, args: impl IntoIterator<Item = &'e Expr>, result: Oid) -> Result<Callee> {
     let row = Registry::get().proc(function);
-    let run = kernels::scalar(function).ok_or_else(|| {
+    let run = builtin::scalar(function).ok_or_else(|| {
         let name = row.map_or_else(|| function.to_string(), |p| p.name.to_string());
         SqlError::not_built(format!("function {name}"))
     })?;
@@ -255,4 +261,27 @@ fn not_here(what: &str, expr: &Expr) -> SqlError {
         Some(at) => error.at(at),
         None => error,
     }
+}
+
+/// The comparison of all columns, over slots: left values, then the row's.
+pub(crate) fn row_comparison(
+    left: &[TypeRef],
+    right: &[TypeRef],
+    op: RowCompareOp,
+    functions: &[Oid],
+) -> Result<crate::expr::Compiled> {
+    let slot = |at: usize, ty: TypeRef| {
+        let column = ColumnRef { levels_up: 0, range: FromIndex(at as u32), column: 1 };
+        Expr::new(ExprKind::Column(column), ty)
+    };
+    let lefts: Vec<Expr> = left.iter().enumerate().map(|(i, ty)| slot(i, *ty)).collect();
+    let rights: Vec<Expr> = right.iter().enumerate().map(|(i, ty)| slot(left.len() + i, *ty)).collect();
+    let kind = match functions {
+        [only] => {
+            let args = lefts.into_iter().chain(rights).collect();
+            ExprKind::Call { function: *only, operator: Oid::NONE, args }
+        }
+        _ => ExprKind::RowCompare { op, functions: functions.to_vec(), left: lefts, right: rights },
+    };
+    compile(&Expr::new(kind, TypeRef::of(Oid::BOOL)), &|c| Some(c.range.0 as usize))
 }

@@ -1,12 +1,12 @@
-//! Values of domains: the conditions that they have to meet, compiled once a catalog snapshot.
+//! Values of domains: the conditions that they have to meet, compiled once per catalog snapshot.
 
 use super::{Compiled, EvalContext, compile};
 use crate::bind::{Kept, bind_stored_condition};
-use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
-use crate::node::schema_name;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
 
 /// A CHECK of a domain, over the value alone.
 #[derive(Debug)]
@@ -29,12 +29,6 @@ fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Res
     bind_stored_condition(catalog, text, &domain_row(base), Kept::Check)
 }
 
-/// What a domain's check reads: a row with the value.
-pub(crate) fn domain_row(base: TypeRef) -> TableDescriptor {
-    let value = Column::new(1, "value".to_owned(), base);
-    TableDescriptor { columns: vec![value], schema: Oid::PUBLIC, ..Default::default() }
-}
-
 /// Everything that a domain asks of a value, its base domains' conditions first.
 #[derive(Debug)]
 pub struct DomainRules {
@@ -50,7 +44,12 @@ struct Level {
 }
 
 impl DomainRules {
-    pub(crate) fn new(catalog: &CatalogSnapshot, domain: Oid) -> Result<DomainRules> {
+    /// The conditions of a domain, compiled once per snapshot.
+    pub(crate) fn of(catalog: &CatalogSnapshot, domain: Oid) -> Result<Arc<DomainRules>> {
+        catalog.compiled.get_or_make(domain, || DomainRules::new(catalog, domain).map(Arc::new))
+    }
+
+    fn new(catalog: &CatalogSnapshot, domain: Oid) -> Result<DomainRules> {
         let mut levels = vec![];
         let mut oid = domain;
         while let Some(domain) = catalog.domain(oid) {

@@ -1,9 +1,10 @@
 //! Evaluation of compiled expressions, a row at a time.
 
-use super::special;
+use super::builtin::Builtin;
+use super::call::CallContext;
+use super::{DomainRules, special};
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
-use crate::kernels::{CallContext, ScalarFn};
-use crate::types::record::FieldNames;
+use crate::types::datum::FieldNames;
 use crate::types::{self, Coercion, Datum, Record, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smallvec::SmallVec;
@@ -20,7 +21,7 @@ pub struct EvalContext<'a> {
 /// A function ready to be called.
 #[derive(Clone, Debug)]
 pub(super) struct Callee {
-    pub(super) run: ScalarFn,
+    pub(super) run: Builtin<Datum>,
     pub(super) strict: bool,
     /// Actual argument and result types.
     pub(super) args: Box<[Oid]>,
@@ -29,7 +30,7 @@ pub(super) struct Callee {
 
 impl Callee {
     fn invoke(&self, cx: &EvalContext<'_>, args: &[Datum]) -> Result<Datum> {
-        (self.run)(&CallContext { args: &self.args, result: self.result, ..cx.call }, args)
+        self.run.call(&cx.call, cx.call.kernel(&self.args, self.result), args)
     }
 }
 
@@ -222,7 +223,7 @@ impl Evaluation<'_, '_> {
             Node::InOut { from, to, arg } => self.in_out(*from, *to, self.node(arg, operand)?),
             Node::Domain { domain, arg } => {
                 let value = self.node(arg, operand)?;
-                self.cx.call.catalog.domain_rules(*domain)?.check(self.cx, &value)?;
+                DomainRules::of(self.cx.call.catalog, *domain)?.check(self.cx, &value)?;
                 Ok(value)
             }
             Node::Length { ty, coercion, arg } => match self.node(arg, operand)? {

@@ -1,7 +1,7 @@
 //! The parts of evaluation that are not functions of the catalog: nulls, booleans, arrays, rows.
 
+use super::call::CallContext;
 use crate::ir::{BoolTest, SessionValue};
-use crate::kernels::CallContext;
 use crate::types::{self, ArrayDim, ArrayValue, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Queries that planning makes of others.
 
 use super::{
-    ColumnRef, Cte, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, Target,
+    ColumnRef, Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Target,
 };
 
 impl Target {
@@ -14,20 +14,20 @@ impl Target {
 impl Query {
     /// This query as the only item of FROM under `ctes`: what it reads one level up is theirs.
     pub fn under(self, ctes: Vec<Cte>) -> Query {
-        let range = RangeIndex(0);
+        let range = FromIndex(0);
         let visible = self.targets.iter().filter(|t| !t.junk).enumerate();
-        let columns: Vec<RangeColumn> = visible
-            .map(|(i, t)| RangeColumn { name: t.name.clone(), ty: t.expr.ty, number: i as i16 + 1 })
+        let columns: Vec<FromColumn> = visible
+            .map(|(i, t)| FromColumn { name: t.name.clone(), ty: t.expr.ty, number: i as i16 + 1 })
             .collect();
-        let target = |c: &RangeColumn| {
+        let target = |c: &FromColumn| {
             let column = ColumnRef { levels_up: 0, range, column: c.number };
             Target::of(Expr::new(ExprKind::Column(column), c.ty))
         };
         let targets = columns.iter().map(target).collect();
-        let kind = RangeKind::Subquery { query: Box::new(self), lateral: false };
+        let kind = FromKind::Subquery { query: Box::new(self), lateral: false };
         Query {
             ctes,
-            ranges: vec![RangeEntry { kind, alias: String::new(), columns }],
+            ranges: vec![FromEntry { kind, alias: String::new(), columns }],
             from: vec![FromItem::Range(range)],
             targets,
             ..Query::default()

@@ -1,7 +1,7 @@
 //! Names that stand for several columns: a join's merged columns, and whole rows.
 
 use super::rewrite;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query, RangeIndex, RangeKind, TABLE_OID};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, TABLE_OID};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
@@ -11,27 +11,27 @@ pub(crate) const FIRST_MADE: u32 = 1 << 30;
 
 /// What the ranges of one query stand for.
 struct Meanings {
-    joins: FxHashMap<RangeIndex, Vec<Expr>>,
-    rows: FxHashMap<RangeIndex, Expr>,
+    joins: FxHashMap<FromIndex, Vec<Expr>>,
+    rows: FxHashMap<FromIndex, Expr>,
 }
 
 /// Puts the sides' columns for those of joins, and a row of columns for a whole row, in everything that
 /// reads the query's ranges.
 pub(crate) fn expand_ranges(query: &mut Query) -> Result<()> {
     let joins = query.ranges.iter().enumerate().filter_map(|(i, entry)| match &entry.kind {
-        RangeKind::Join { merged } => Some((RangeIndex(i as u32), merged.clone())),
+        FromKind::Join { merged } => Some((FromIndex(i as u32), merged.clone())),
         _ => None,
     });
     let mut absent = vec![];
     query.from.iter().for_each(|item| may_be_absent(item, false, &mut absent));
-    let rows = (0..query.ranges.len() as u32).map(RangeIndex);
+    let rows = (0..query.ranges.len() as u32).map(FromIndex);
     let rows = rows.map(|range| (range, whole_row(query, range, absent.contains(&range))));
     let meanings = Meanings { joins: joins.collect(), rows: rows.collect() };
     rewrite::query(query, 0, &mut |e, depth| expand(e, depth, &meanings))
 }
 
 /// The ranges for which an outer join may have no row.
-fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<RangeIndex>) {
+fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
     match item {
         FromItem::Range(range) if absent => out.push(*range),
         FromItem::Range(_) => {}
@@ -43,7 +43,7 @@ fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<RangeIndex>) {
 }
 
 /// The columns as a row; NULL where there is none, which is not a row of nulls.
-fn whole_row(query: &Query, range: RangeIndex, may_be_absent: bool) -> Expr {
+fn whole_row(query: &Query, range: FromIndex, may_be_absent: bool) -> Expr {
     let column = |number| ExprKind::Column(ColumnRef { levels_up: 0, range, column: number });
     let entry = &query.ranges[range.0 as usize];
     let fields = entry.columns.iter().map(|c| Expr::new(column(c.number), c.ty)).collect();
@@ -54,7 +54,7 @@ fn whole_row(query: &Query, range: RangeIndex, may_be_absent: bool) -> Expr {
     }
     // Every row of a table has the table's number. Elsewhere a row of nulls passes for none.
     let witness = match entry.kind {
-        RangeKind::Table(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
+        FromKind::Table(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
         _ => row.clone(),
     };
     let is_null = ExprKind::IsNull { arg: Box::new(witness), negated: false };

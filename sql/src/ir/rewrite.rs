@@ -5,7 +5,7 @@ mod asked;
 pub(crate) use asked::{Asked, take_subquery};
 
 use crate::ir::{
-    CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, Query, RangeKind, SubqueryKind,
+    CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryKind,
     Subscript,
 };
 use crate::{Result, SqlError};
@@ -32,15 +32,15 @@ pub(crate) fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()>
     }
     for entry in &mut q.ranges {
         match &mut entry.kind {
-            RangeKind::Subquery { query: inner, .. } => query(inner, depth + 1, change)?,
-            RangeKind::Values(rows) => all(rows.iter_mut().flatten(), depth, change)?,
-            RangeKind::Functions { calls, .. } => all(calls.iter_mut().map(|f| &mut f.call), depth, change)?,
-            RangeKind::Join { merged } => all(merged.iter_mut(), depth, change)?,
-            RangeKind::Table(_)
-            | RangeKind::Given(_)
-            | RangeKind::Virtual(_)
-            | RangeKind::Cte { .. }
-            | RangeKind::WorkTable { .. } => {}
+            FromKind::Subquery { query: inner, .. } => query(inner, depth + 1, change)?,
+            FromKind::Values(rows) => all(rows.iter_mut().flatten(), depth, change)?,
+            FromKind::Functions { calls, .. } => all(calls.iter_mut().map(|f| &mut f.call), depth, change)?,
+            FromKind::Join { merged } => all(merged.iter_mut(), depth, change)?,
+            FromKind::Table(_)
+            | FromKind::Given(_)
+            | FromKind::Virtual(_)
+            | FromKind::Cte { .. }
+            | FromKind::WorkTable { .. } => {}
         }
     }
     for item in &mut q.from {
@@ -88,12 +88,12 @@ pub(crate) fn shift_ctes(q: &mut Query, depth: u16) -> Result<()> {
 pub(crate) fn move_ctes(q: &mut Query, depth: u16, by: i16) -> Result<()> {
     for entry in &mut q.ranges {
         match &mut entry.kind {
-            RangeKind::Cte { levels_up, .. } | RangeKind::WorkTable { levels_up, .. }
+            FromKind::Cte { levels_up, .. } | FromKind::WorkTable { levels_up, .. }
                 if *levels_up >= depth =>
             {
                 *levels_up = levels_up.saturating_add_signed(by);
             }
-            RangeKind::Subquery { query, .. } => move_ctes(query, depth + 1, by)?,
+            FromKind::Subquery { query, .. } => move_ctes(query, depth + 1, by)?,
             _ => {}
         }
     }

@@ -1,8 +1,8 @@
 //! Walks over the typed tree: an expression's operands, a query's expressions and queries.
 
 use super::{
-    ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, InsertSource, MergeAction,
-    Modify, ModifyKind, Query, RangeKind, SubqueryKind, Subscript,
+    ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, FromKind, InsertSource,
+    MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
 };
 
 impl Expr {
@@ -90,9 +90,9 @@ impl Query {
     pub fn for_each_expr<'q>(&'q self, visit: &mut dyn FnMut(&'q Expr)) {
         for entry in &self.ranges {
             match &entry.kind {
-                RangeKind::Values(rows) => rows.iter().flatten().for_each(&mut *visit),
-                RangeKind::Functions { calls, .. } => calls.iter().for_each(|f| visit(&f.call)),
-                RangeKind::Join { merged } => merged.iter().for_each(&mut *visit),
+                FromKind::Values(rows) => rows.iter().flatten().for_each(&mut *visit),
+                FromKind::Functions { calls, .. } => calls.iter().for_each(|f| visit(&f.call)),
+                FromKind::Join { merged } => merged.iter().for_each(&mut *visit),
                 _ => {}
             }
         }
@@ -129,7 +129,7 @@ impl Query {
             }
         }
         for entry in &self.ranges {
-            if let RangeKind::Subquery { query, .. } = &entry.kind {
+            if let FromKind::Subquery { query, .. } = &entry.kind {
                 query.for_each_query(depth + 1, visit);
             }
         }

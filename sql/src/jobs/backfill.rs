@@ -8,15 +8,16 @@
 //! free, or whose key is not, is settled alone.
 
 use super::build::{begin, dropped};
-use super::{Job, JobKind, JobRecord, successor, unless_conflict};
+use super::{successor, unless_conflict};
 use crate::catalog::CatalogSnapshot;
-use crate::ddl::could_not_create;
-use crate::exec::TableReader;
+use crate::exec::access::TableReader;
+use crate::expr::CallContext;
 use crate::expr::EvalContext;
-use crate::kernels::CallContext;
+use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::session::SessionInfo;
-use crate::table::{Entry, IndexCodec, TableCodec};
+use crate::shared::jobs::Job;
+use crate::shared::{JobKind, JobRecord};
+use crate::table::{Entry, IndexCodec, TableCodec, could_not_create};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use smallvec::SmallVec;
@@ -42,7 +43,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     if catalog.get(record.id).is_none() {
         return Err(dropped(job));
     }
-    let codec = catalog.codec(record.table)?;
+    let codec = TableCodec::of(&catalog, record.table)?;
     let is_built = |index: &&IndexCodec| match record.kind {
         JobKind::Index => index.oid == record.id,
         JobKind::Successor => index.successor().is_some(),

@@ -2,9 +2,11 @@
 
 use super::backfill::{self, Step};
 use super::publish::{give_up, publish};
-use super::{Job, JobKind, JobRecord, JobState, Order, Phase, ended_by, is_stop};
-use crate::exec::CancelToken;
+use super::{ended_by, is_stop};
+use crate::cancel::CancelToken;
 use crate::node::SqlNode;
+use crate::shared::jobs::{Job, Order, Phase};
+use crate::shared::{JobKind, JobRecord, JobState};
 use crate::{Result, SqlError, SqlState, txn_error};
 use std::future::poll_fn;
 use std::sync::Arc;

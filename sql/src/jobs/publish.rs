@@ -1,13 +1,15 @@
 //! What a job's end does to the catalog, in one transaction: what it has built begins to count, or goes.
 
 use super::build::{begin, dropped, table_of};
-use super::{Job, JobKind, JobRecord, JobState, Order, successor, unless_conflict};
+use super::{successor, unless_conflict};
+use crate::cancel::CancelToken;
 use crate::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
-use crate::catalog::{Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor};
-use crate::ddl::retyped_sequence;
-use crate::exec::CancelToken;
+use crate::catalog::{
+    Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor, retyped_sequence, storage_of,
+};
 use crate::node::SqlNode;
-use crate::table::storage_of;
+use crate::shared::jobs::{Job, Order};
+use crate::shared::{JobKind, JobRecord, JobState};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use std::time::Duration;

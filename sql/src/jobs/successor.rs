@@ -1,10 +1,10 @@
 //! Rows that a table's successor cannot have.
 
-use super::JobRecord;
-use crate::expr::EvalContext;
-use crate::kernels::CallContext;
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::session::SessionInfo;
+use crate::shared::JobRecord;
+use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Result, SqlError, txn_error};
 use storage::engine::Direction;
@@ -14,7 +14,7 @@ use txn::{KvBlock, ReadView};
 pub(super) async fn refuse_unfit(node: &SqlNode, record: &JobRecord, view: &ReadView) -> Result<()> {
     let Some(catalog) = node.catalog.snapshot(record.database) else { return Ok(()) };
     let Some(table) = catalog.table(record.table) else { return Ok(()) };
-    let codec = catalog.codec(record.table)?;
+    let codec = TableCodec::of(&catalog, record.table)?;
     let Some(successor) = codec.successor() else { return Ok(()) };
     let mut refusals = KvBlock::default();
     view.scan(successor.refusals(), Direction::Forward)

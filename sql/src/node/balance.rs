@@ -22,7 +22,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             let Some(node) = node.upgrade() else { return };
             let beyond = resident().saturating_sub(node.options.limit_bytes);
             let taken = (WEIGHT * beyond).min(node.options.memory_bytes / 2);
-            node.relational.others_hold(node.db.held_bytes() + taken);
+            node.engine.others_hold(node.db.held_bytes() + taken);
         }
     });
 }

@@ -3,8 +3,7 @@
 
 use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
-use crate::catalog::{Change, Descriptor};
-use crate::table::storage_of;
+use crate::catalog::{Change, Descriptor, storage_of};
 use crate::{Oid, Result, txn_error};
 use std::sync::Arc;
 use txn::{Transaction, TxnOptions};

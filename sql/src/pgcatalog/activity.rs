@@ -1,10 +1,12 @@
 //! `pg_stat_activity`, and the views of sessions beside it.
 
-use super::value::{flag, name, named};
-use super::{CatalogCx, Row, VirtualTable};
+use super::CatalogCx;
+use crate::catalog::VirtualTable;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, name, named};
 use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
-use crate::session::activity::Activity;
-use crate::types::{Datum, TypeRef};
+use crate::shared::activity::{Activity, State};
+use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
 /// All sessions of the node that have told who they are, by process id.
@@ -34,18 +36,18 @@ pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
-    let io = crate::kernels::CallContext::new(cx.session, cx.catalog);
+
     let address = |a: &Activity| match a.client {
         Some(client) => {
             let text = client.ip().to_string();
-            io.io().input(TypeRef::of(INET), &text).unwrap_or_else(|_| name(&text))
+            types::input(TypeRef::of(INET), &text, &cx.session.format).unwrap_or_else(|_| name(&text))
         }
         None => Datum::Null,
     };
     let row = |(pid, a): (i32, Activity)| {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
-        let waits = a.state != crate::session::activity::State::Active;
+        let waits = a.state != State::Active;
         let event = |word: &str| if waits { name(word) } else { Datum::Null };
         vec![
             Datum::Oid(a.database),

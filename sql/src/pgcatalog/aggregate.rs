@@ -1,8 +1,9 @@
 //! `pg_aggregate`.
 
-use super::value::{count, flag, letter, oid, optional};
-use super::{CatalogCx, Row, builtin, routine};
+use super::{CatalogCx, routine};
 use crate::catalog::UserAggregate;
+use crate::catalog::builtin::value::{count, flag, letter, oid, optional};
+use crate::catalog::builtin::{self, Row};
 use crate::types::Datum;
 use crate::{Oid, Result};
 

@@ -1,12 +1,15 @@
 //! `pg_attribute` and `pg_attrdef`.
 
-use super::definition::{File, virtual_table_by_oid};
 use super::expression::{Kind, node_tree};
 use super::index::class_name;
-use super::value::{flag, letter, name, no_letter, oid};
-use super::{CatalogCx, Names, Row, privilege};
+use super::{CatalogCx, privilege};
+use crate::bind::Names;
+use crate::catalog::builtin::definition::File;
+use crate::catalog::builtin::value::{flag, letter, name, no_letter, oid};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
     AccessMethod, AclItem, Column, ColumnHints, Descriptor, Identity, IndexDescriptor, TypeDefinition,
+    virtual_table_by_oid,
 };
 use crate::oid::derived;
 use crate::registry::Registry;
@@ -259,7 +262,7 @@ fn builtin() -> &'static FxHashMap<Oid, Vec<Row>> {
                 Datum::Null,
             ]);
         }
-        for row in super::builtin::rows("pg_index") {
+        for row in builtin::rows("pg_index") {
             let (Some(Datum::Oid(index)), Some(Datum::Oid(table)), Some(Datum::Array(keys))) =
                 (row.first(), row.get(1), row.get(15))
             else {

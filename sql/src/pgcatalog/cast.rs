@@ -1,11 +1,12 @@
 //! `pg_cast`.
 
-use super::value::{letter, oid};
-use super::{CatalogCx, Row, builtin};
+use super::CatalogCx;
+use crate::catalog::builtin::value::{letter, oid};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{UserCast, UserCastMethod};
 use crate::{Oid, Result};
 
-pub(super) const PG_CAST: Oid = Oid(2605);
+pub(crate) const PG_CAST: Oid = Oid(2605);
 
 /// PostgreSQL's own, those of extensions, and those of users.
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {

@@ -1,10 +1,10 @@
 //! `pg_stats`: what ANALYZE found out of each column.
 
-use super::value::name;
-use super::{CatalogCx, Row};
-use crate::bind::is_subject;
+use super::CatalogCx;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::name;
 use crate::catalog::{Column, Descriptor, TableDescriptor};
-use crate::privilege::Object;
+use crate::privilege::{Object, is_subject};
 use crate::statistics::ColumnStatistics;
 use crate::types::{Datum, input};
 use crate::words::Privileges;

@@ -1,23 +1,24 @@
 //! `pg_description`.
 
+use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
-use super::value::{name, oid};
-use super::{CatalogCx, Row, builtin};
+use crate::catalog::builtin::value::{name, oid};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{Column, Descriptor, TableDescriptor, TypeDefinition};
 use crate::oid::derived;
 use crate::types::Datum;
 use crate::{Oid, Result};
 
-pub(super) const PG_AUTHID: Oid = Oid(1260);
-pub(super) const PG_DATABASE: Oid = Oid(1262);
-pub(super) const PG_TYPE: Oid = Oid(1247);
-pub(super) const PG_PROC: Oid = Oid(1255);
-pub(super) const PG_CONSTRAINT: Oid = Oid(2606);
-pub(super) const PG_NAMESPACE: Oid = Oid(2615);
-pub(super) const PG_TRIGGER: Oid = Oid(2620);
+pub(crate) const PG_AUTHID: Oid = Oid(1260);
+pub(crate) const PG_DATABASE: Oid = Oid(1262);
+pub(crate) const PG_TYPE: Oid = Oid(1247);
+pub(crate) const PG_PROC: Oid = Oid(1255);
+pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
+pub(crate) const PG_NAMESPACE: Oid = Oid(2615);
+pub(crate) const PG_TRIGGER: Oid = Oid(2620);
 
 /// All comments, or those of the object of that OID.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
@@ -52,7 +53,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
 
 /// `pg_shdescription`: what roles and databases are, which belong to no database. PostgreSQL's own databases keep the
 /// comment that they came with until they get another one.
-pub(super) fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+pub(crate) fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |object: Oid, class: Oid, text: &String| vec![oid(object), oid(class), name(text)];
     let own = cx.all(|descriptor| match descriptor {
         Descriptor::Database(d) => d.comment.as_ref().map(|text| row(d.oid, PG_DATABASE, text)),
@@ -115,7 +116,7 @@ fn of_columns(relation: Oid, columns: &[Column], add: &mut dyn FnMut(Oid, Oid, i
 }
 
 /// The comment on an object of a catalog, or on its column.
-pub(super) fn find(cx: &CatalogCx<'_>, object: Oid, class: Option<Oid>, column: i32) -> Result<Datum> {
+pub(crate) fn find(cx: &CatalogCx<'_>, object: Oid, class: Option<Oid>, column: i32) -> Result<Datum> {
     let matches = |row: &Row| {
         class.is_none_or(|class| matches!(row[1], Datum::Oid(found) if found == class))
             && matches!(row[2], Datum::Int4(found) if found == column)

@@ -1,12 +1,12 @@
 //! `pg_constraint`.
 
-use super::definition::virtual_table;
+use super::CatalogCx;
 use super::expression::{self, Kind, Style, node_tree};
-use super::value::{flag, letter, name, named, oid, oids, smallints};
-use super::{CatalogCx, Row, builtin};
+use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, smallints};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
     CatalogSnapshot, CheckConstraint, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction,
-    TableDescriptor, TypeDefinition,
+    TableDescriptor, TypeDefinition, virtual_table,
 };
 use crate::registry::Registry;
 use crate::types::Datum;

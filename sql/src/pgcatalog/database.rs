@@ -1,7 +1,8 @@
 //! `pg_database`, `pg_namespace`, `pg_tablespace`.
 
-use super::value::{flag, letter, name, oid};
-use super::{CatalogCx, Row, privilege};
+use super::{CatalogCx, privilege};
+use crate::catalog::builtin::value::{flag, letter, name, oid};
+use crate::catalog::builtin::{Row, rows_of};
 use crate::catalog::{DefaultAcl, Descriptor};
 use crate::types::Datum;
 use crate::words::ObjectKind;
@@ -50,7 +51,7 @@ pub(super) fn namespaces(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         vec![oid(s.oid), name(&s.name), oid(s.owner), privilege::acl(&names, s.acl.as_ref())]
     };
     let mut rows: Vec<Row> = schemas.into_iter().map(row).collect();
-    rows.extend(super::builtin::rows_of("pg_namespace", 0, Oid(99)));
+    rows.extend(rows_of("pg_namespace", 0, Oid(99)));
     Ok(rows)
 }
 

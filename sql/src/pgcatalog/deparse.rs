@@ -1,20 +1,20 @@
 //! Definitions of constraints and indexes as SQL text, as PostgreSQL prints them.
 
-use super::Names;
 use super::expression::{self, Kind, Style};
 use super::index::class_name;
 use crate::Oid;
+use crate::bind::Names;
 use crate::catalog::{
     CatalogSnapshot, CheckConstraint, Descriptor, Domain, ForeignKey, IndexColumn, IndexDescriptor,
     ReferentialAction, TableDescriptor, TypeDefinition,
 };
+use crate::info::SessionInfo;
 use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::Registry;
-use crate::session::SessionInfo;
 use crate::words::Deferral;
 
 /// A constraint of a table, found by OID.
-pub(super) enum Constraint<'a> {
+pub(crate) enum Constraint<'a> {
     Check(&'a TableDescriptor, &'a CheckConstraint),
     ForeignKey(&'a TableDescriptor, &'a ForeignKey),
     Index(&'a TableDescriptor, &'a IndexDescriptor),
@@ -22,7 +22,7 @@ pub(super) enum Constraint<'a> {
 }
 
 /// Finds a constraint; costs a look at every table.
-pub(super) fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
+pub(crate) fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
     let catalog = names.catalog;
     catalog.objects().find_map(|d| match &**d {
         Descriptor::Table(t) => {
@@ -52,7 +52,7 @@ fn columns(table: &TableDescriptor, numbers: impl IntoIterator<Item = i16>) -> S
 }
 
 /// `pg_get_constraintdef`.
-pub(super) fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> String {
+pub(crate) fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> String {
     match found {
         Constraint::Check(table, check) => {
             checked(expression::shown(names, table, Kind::Condition, &check.expr, style), check)
@@ -156,7 +156,7 @@ fn action_words(action: ReferentialAction) -> Option<&'static str> {
 
 /// `pg_get_indexdef(index)`: the plain style qualifies the table's name always, the pretty one only
 /// where the search path does not find it.
-pub(super) fn index(
+pub(crate) fn index(
     names: &Names<'_>,
     index: &IndexDescriptor,
     table: &TableDescriptor,
@@ -213,7 +213,7 @@ fn collate(names: &Names<'_>, table: &TableDescriptor, column: &IndexColumn) -> 
 }
 
 /// `pg_get_indexdef(index, column, …)`: the column or expression alone.
-pub(super) fn index_key(
+pub(crate) fn index_key(
     names: &Names<'_>,
     table: &TableDescriptor,
     column: &IndexColumn,

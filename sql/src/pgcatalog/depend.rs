@@ -1,29 +1,29 @@
 //! `pg_depend`: what belongs to what, of the kinds that clients follow: sequences and their columns,
 //! defaults, constraints, indexes, and what `pg_dump` has to make before what.
 
+use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use super::constraint::tables;
 use super::extension::PG_EXTENSION;
-use super::functions::bound_view;
 use super::relation::PG_CLASS;
-use super::value::{flag, letter, name, oid};
-use super::views::own_views;
-use super::{CatalogCx, Row, builtin, virtual_table};
-use crate::bind::functions_kept;
+use super::views::{bound_view, own_views};
+use crate::catalog::builtin::value::{flag, letter, name, oid};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Column, Descriptor, ExtensionDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor,
+    Column, Descriptor, ExtensionDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor, functions_kept,
+    virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
-use crate::registry::{RangeRow, Registry};
+use crate::registry::{RangeRow, Registry, extension};
 use crate::types::Datum;
-use crate::{Oid, Result, extension, privilege};
+use crate::{Oid, Result, privilege};
 use std::collections::BTreeSet;
 
-pub(super) const PG_ATTRDEF: Oid = Oid(2604);
-pub(super) const PG_REWRITE: Oid = Oid(2618);
+pub(crate) const PG_ATTRDEF: Oid = Oid(2604);
+pub(crate) const PG_REWRITE: Oid = Oid(2618);
 
 /// An object: catalog, OID, column or 0.
 type Object = (Oid, Oid, i16);

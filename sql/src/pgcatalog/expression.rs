@@ -9,26 +9,26 @@
 //! | `{CONDITION text}` | a CHECK, or the WHERE of an index |
 //! | `{EXPR text}` | index expressions |
 
-use super::Names;
 use crate::bind::{
-    BindContext, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition, without_collation,
+    BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition, without_collation,
 };
-use crate::catalog::{CatalogSnapshot, Column, Descriptor, Domain, StoredRelation, TableDescriptor};
-use crate::expr::domain_row;
+use crate::catalog::{
+    CatalogSnapshot, Column, Descriptor, Domain, StoredRelation, TableDescriptor, domain_row,
+};
+use crate::info::SessionInfo;
 use crate::ir::{
-    BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, GivenSlot, Query,
-    ROW_COLLATION_KEY, RangeColumn, RangeEntry, RangeKind, RowCompareOp, SessionValue, Subscript,
+    BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, FromColumn, FromEntry, FromKind,
+    GivenSlot, Query, ROW_COLLATION_KEY, RowCompareOp, SessionValue, Subscript,
 };
 use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::{OperatorKind, Registry};
-use crate::session::SessionInfo;
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef, record};
 use crate::{Oid, Result};
 
 /// What an expression is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// Default or generation expression of the column of that number.
     Column(i16),
     Condition,
@@ -37,7 +37,7 @@ pub(super) enum Kind {
 
 /// How the text is laid out: PostgreSQL's own, or with only the parentheses that reading needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Style {
+pub(crate) enum Style {
     Plain,
     Pretty,
 }
@@ -52,7 +52,7 @@ pub(super) fn node_tree(kind: Kind, text: &str) -> Datum {
 }
 
 /// The other way; `None` for a text that is no stored expression.
-pub(super) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
+pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
     let inner = tree.strip_prefix('{')?.strip_suffix('}')?;
     let (word, rest) = inner.split_once(' ')?;
     match word {
@@ -84,7 +84,7 @@ pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text
 }
 
 /// A stored expression in PostgreSQL's spelling. One that no longer binds is shown as it was written.
-pub(super) fn shown(
+pub(crate) fn shown(
     names: &Names<'_>,
     table: &TableDescriptor,
     kind: Kind,
@@ -119,12 +119,12 @@ pub(super) fn trigger_condition(
 ) -> String {
     let Ok(expr) = bind_trigger_condition(names.catalog, table, text) else { return text.to_owned() };
     let columns = || {
-        let shown = |c: &Column| RangeColumn { name: c.name.clone(), ty: c.ty, number: c.number };
+        let shown = |c: &Column| FromColumn { name: c.name.clone(), ty: c.ty, number: c.number };
         table.live_columns().map(shown).collect()
     };
     let range = |alias: &str| {
-        let kind = RangeKind::Given(GivenSlot::Target);
-        RangeEntry { kind, alias: alias.to_owned(), columns: columns() }
+        let kind = FromKind::Given(GivenSlot::Target);
+        FromEntry { kind, alias: alias.to_owned(), columns: columns() }
     };
     let query = Query { ranges: vec![range("old"), range("new")], ..Query::default() };
     let scopes = vec![Scope::Query(&query, vec!["old".to_owned(), "new".to_owned()])];
@@ -187,7 +187,7 @@ pub(crate) fn query_expression(
 ) -> String {
     let names = &Names { catalog, session };
     let alone = match &query.ranges[..] {
-        [RangeEntry { kind: RangeKind::Table(only), .. }] => match &**only {
+        [FromEntry { kind: FromKind::Table(only), .. }] => match &**only {
             Descriptor::Table(table) => Some(table),
             _ => None,
         },

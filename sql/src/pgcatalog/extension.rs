@@ -1,13 +1,14 @@
 //! Extensions: those that a database has, and those that it could have.
 
-use super::value::{flag, name, named, oid, optional};
-use super::{CatalogCx, Row, VirtualTable};
-use crate::catalog::{Descriptor, ExtensionDescriptor};
-use crate::extension::{ALL, PLPGSQL};
+use super::CatalogCx;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, name, named, oid, optional};
+use crate::catalog::{Descriptor, ExtensionDescriptor, VirtualTable};
+use crate::registry::extension::{ALL, Known, PLPGSQL};
 use crate::{Oid, Result};
 
 /// The catalog `pg_extension`.
-pub(super) const PG_EXTENSION: Oid = Oid(3079);
+pub(crate) const PG_EXTENSION: Oid = Oid(3079);
 
 fn created<'c>(cx: &'c CatalogCx<'_>) -> impl Iterator<Item = &'c ExtensionDescriptor> {
     cx.catalog.objects().filter_map(|object| match &**object {
@@ -37,7 +38,7 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
 
 /// `pg_available_extensions` and `pg_available_extension_versions`.
 pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let row = |known: &crate::extension::Known| {
+    let row = |known: &Known| {
         let is_own = known.name == PLPGSQL.name;
         let installed = is_own || created(cx).any(|e| e.name == known.name);
         let known = [

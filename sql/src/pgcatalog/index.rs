@@ -1,12 +1,14 @@
 //! `pg_index`, and the operator classes that indexes use.
 
+use super::CatalogCx;
 use super::expression::{Kind, node_tree};
-use super::value::{count, flag, int2vector, oid, oidvector};
-use super::{CatalogCx, Names, Row, builtin};
+use crate::bind::Names;
+use crate::catalog::builtin::value::{count, flag, int2vector, oid, oidvector};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
     AccessMethod, CatalogSnapshot, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor,
 };
-use crate::registry::Registry;
+use crate::registry::{Registry, extension};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
@@ -53,7 +55,7 @@ pub(crate) struct OperatorFamily {
 impl OperatorFamily {
     /// Its operators are not listed.
     pub(crate) fn is_of_btree_gist(&self) -> bool {
-        crate::extension::bringing(self.oid).is_some_and(|known| known.name == "btree_gist")
+        extension::bringing(self.oid).is_some_and(|known| known.name == "btree_gist")
     }
 
     pub(crate) fn has(&self, operator: Oid) -> bool {
@@ -96,7 +98,7 @@ pub(crate) fn class_shown(names: &Names<'_>, class: Oid) -> Option<String> {
 }
 
 /// An operator class or an operator family: OID, access method, name.
-pub(super) fn of_access_method(names: &Names<'_>, what: &str, row: &Row) -> Option<String> {
+pub(crate) fn of_access_method(names: &Names<'_>, what: &str, row: &Row) -> Option<String> {
     let [Datum::Oid(object), Datum::Oid(method), Datum::Text(name), ..] = &row[..] else { return None };
     let method = builtin::rows_of("pg_am", 0, *method).pop()?;
     let Datum::Text(method) = method.get(1)? else { return None };

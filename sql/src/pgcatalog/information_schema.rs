@@ -1,7 +1,7 @@
 //! The views of the SQL standard that clients ask for, with PostgreSQL's definitions. A row shows
 //! where the role owns the object, is a member of its owner, or has a privilege on it.
 
-pub(super) mod columns;
+pub(crate) mod columns;
 mod constraints;
 pub(super) mod privileges;
 pub(super) mod routines;
@@ -13,15 +13,15 @@ pub(super) use constraints::{
     referential_constraints, table_constraints,
 };
 
-use super::definition::virtual_tables;
 use super::expression::Style;
 use super::privilege::{allowed, parse};
-use super::relation::is_secret;
-use super::value::{name, optional, yes};
-use super::views::own_views;
-use super::{CatalogCx, Row, functions, sequence};
-use crate::catalog::{AclItem, Column, Descriptor, Membership, TableDescriptor};
+use super::views::{self, own_views, view_definition};
+use super::{CatalogCx, sequence};
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, optional, yes};
+use crate::catalog::{AclItem, Column, Descriptor, Membership, TableDescriptor, virtual_tables};
 use crate::privilege::Object;
+use crate::privilege::builtin::is_secret;
 use crate::privilege::member::{has_rights_of, is_member};
 use crate::types::{Datum, format_type};
 use crate::words::ObjectKind;
@@ -130,7 +130,7 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for v in own_views(cx) {
         if sees_relation(cx, v.owner, v.acl.as_ref(), &v.columns, TO_SEE) {
-            let may_insert = functions::updatable(&names, v.oid) & 1 << 3 != 0;
+            let may_insert = views::updatable(&names, v.oid) & 1 << 3 != 0;
             rows.push(row(optional(names.schema(v.schema)), &v.name, "VIEW", may_insert));
         }
     }
@@ -165,12 +165,9 @@ pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows: Vec<Row> = builtin.map(|t| row(name(t.schema_name()), t.name, Datum::Null, 0)).collect();
     for v in own_views(cx) {
         if sees_relation(cx, v.owner, v.acl.as_ref(), &v.columns, TO_SEE) {
-            let definition = if owns(cx, v.owner) {
-                name(functions::view_definition(&names, v, Style::Plain))
-            } else {
-                Datum::Null
-            };
-            let events = functions::updatable(&names, v.oid);
+            let definition =
+                if owns(cx, v.owner) { name(view_definition(&names, v, Style::Plain)) } else { Datum::Null };
+            let events = views::updatable(&names, v.oid);
             rows.push(row(optional(names.schema(v.schema)), &v.name, definition, events));
         }
     }

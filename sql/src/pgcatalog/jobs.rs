@@ -1,9 +1,12 @@
 //! `pg_jobs`, which PostgreSQL does not have, and `pg_stat_progress_create_index`.
 
-use super::value::{name, named, oid, optional};
-use super::{CatalogCx, Row, VirtualTable};
-use crate::jobs::{Job, JobKind, JobState};
+use super::CatalogCx;
+use crate::catalog::VirtualTable;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, named, oid, optional};
 use crate::privilege::member::has_rights_of;
+use crate::shared::jobs::Job;
+use crate::shared::{JobKind, JobState};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use std::sync::Arc;

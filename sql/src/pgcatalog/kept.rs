@@ -3,8 +3,9 @@
 //! Rows that only tell of definitions are kept for all sessions, those of the versions of the catalog that were asked
 //! for last. What also depends on a session (its settings, its role's privileges) is computed for each query.
 
-use super::definition::{VirtualColumn, VirtualTable};
-use super::{CatalogCx, Row};
+use super::{CatalogCx, source};
+use crate::catalog::builtin::Row;
+use crate::catalog::{VirtualColumn, VirtualTable};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
 use parking_lot::Mutex;
@@ -174,11 +175,11 @@ impl CatalogShelf {
         cx: &CatalogCx<'_>,
         keys: &[KeyValues],
     ) -> Result<Arc<CatalogRows>> {
-        let builtin = table.builtin_rows(cx.catalog);
-        let of_definitions = table.is_builtin() || OF_DEFINITIONS.contains(&table.name);
+        let builtin = source::builtin_rows(table, cx.catalog);
+        let of_definitions = source::is_builtin(table) || OF_DEFINITIONS.contains(&table.name);
         let is_kept = table.schema == Oid::PG_CATALOG && of_definitions;
         if !is_kept && builtin.is_none() {
-            return Ok(Arc::new(CatalogRows::new(table.rows(cx)?, &table.columns)));
+            return Ok(Arc::new(CatalogRows::new(source::rows(table, cx)?, &table.columns)));
         }
         let seen = if builtin.is_some() { Seen::default() } else { Seen::of(cx) };
         if let Some(rows) = self.find(table.oid, &seen) {
@@ -186,7 +187,7 @@ impl CatalogShelf {
         }
         if cx.catalog.objects().size_hint().0 > MANY_OBJECTS {
             let found = keys.iter().find_map(|key| match key.values[..] {
-                [Datum::Oid(oid)] => table.rows_where_oid(cx, key.position, oid),
+                [Datum::Oid(oid)] => source::rows_of(table, cx, key.position, oid),
                 _ => None,
             });
             if let Some(rows) = found {
@@ -195,7 +196,7 @@ impl CatalogShelf {
         }
         let rows = Arc::new(match builtin {
             Some(rows) => CatalogRows::new(rows, &table.columns),
-            None => CatalogRows::new(table.rows(cx)?, &table.columns),
+            None => CatalogRows::new(source::rows(table, cx)?, &table.columns),
         });
         self.keep(Kept { relation: table.oid, seen, rows: rows.clone() });
         Ok(rows)

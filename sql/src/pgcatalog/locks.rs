@@ -2,8 +2,9 @@
 //!
 //! Of a transaction's locks on itself (`virtualxid`, `transactionid`) the session's own are shown: nobody else looks at them.
 
-use super::{CatalogCx, Row};
-use crate::node::PreparedInfo;
+use super::CatalogCx;
+use crate::catalog::builtin::Row;
+use crate::shared::PreparedInfo;
 use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result};

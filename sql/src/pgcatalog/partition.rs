@@ -1,11 +1,13 @@
 //! Partitioned tables: `pg_partitioned_table`, `pg_inherits`, and how keys and bounds are written.
 
+use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::{self, Kind, Style, is_bare};
 use super::index::operator_class;
-use super::value::{count, flag, int2vector, letter, named, oid, oidvector};
-use super::{CatalogCx, Names, Row, VirtualTable};
-use crate::catalog::{Column, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
+use crate::bind::Names;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{count, flag, int2vector, letter, named, oid, oidvector};
+use crate::catalog::{Column, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor, VirtualTable};
 use crate::quote::{quote_identifier, quote_standard};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -55,14 +57,14 @@ pub(super) fn parents(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row
 }
 
 /// `pg_get_partkeydef`.
-pub(super) fn key_shown(names: &Names<'_>, table: Oid) -> Option<String> {
+pub(crate) fn key_shown(names: &Names<'_>, table: Oid) -> Option<String> {
     let table = names.catalog.table(table)?;
     let columns: Vec<String> = key_columns(table).iter().map(|c| quote_identifier(&c.name)).collect();
     Some(format!("{} ({})", table.partitioned.as_ref()?.strategy.word(), columns.join(", ")))
 }
 
 /// `pg_get_partition_constraintdef`.
-pub(super) fn condition_shown(names: &Names<'_>, table: Oid) -> Option<String> {
+pub(crate) fn condition_shown(names: &Names<'_>, table: Oid) -> Option<String> {
     let partition = names.catalog.table(table)?.partition.as_ref()?;
     let whole = names.catalog.table(partition.of)?;
     let text = names.catalog.partition_condition(whole, partition);
@@ -107,7 +109,7 @@ fn literal(column: &Column, value: &str) -> String {
 }
 
 /// A table and what it is a partition of, itself first; empty for what has nothing to do with partitions.
-pub(super) fn ancestors(names: &Names<'_>, table: Oid) -> Vec<Oid> {
+pub(crate) fn ancestors(names: &Names<'_>, table: Oid) -> Vec<Oid> {
     match names.catalog.table(table) {
         Some(TableDescriptor { partition: Some(partition), .. }) => vec![table, partition.of],
         Some(TableDescriptor { partitioned: Some(_), .. }) => vec![table],
@@ -116,7 +118,7 @@ pub(super) fn ancestors(names: &Names<'_>, table: Oid) -> Vec<Oid> {
 }
 
 /// `pg_partition_tree`: table, parent, whether it has no partitions, level.
-pub(super) fn tree(names: &Names<'_>, table: Oid) -> Vec<Datum> {
+pub(crate) fn tree(names: &Names<'_>, table: Oid) -> Vec<Datum> {
     let row = |table: Oid, parent: Option<Oid>, leaf: bool, level: i32| {
         Datum::record(vec![
             (Oid::REGCLASS, Datum::Oid(table)),

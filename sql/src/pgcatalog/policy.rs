@@ -1,11 +1,12 @@
 //! `pg_policy`, `pg_policies`, `pg_statistic_ext`.
 
+use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::{self, Kind, Style};
-use super::value::{flag, int2vector, letter, name, named, oid, oids, optional};
-use super::{CatalogCx, Names, Row, VirtualTable};
-use crate::bind::bind_policy;
-use crate::catalog::{ExtendedStatistics, Policy, PolicyCondition, TableDescriptor};
+use crate::bind::{Names, bind_policy};
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, int2vector, letter, name, named, oid, oids, optional};
+use crate::catalog::{ExtendedStatistics, Policy, PolicyCondition, TableDescriptor, VirtualTable};
 use crate::quote::quote_identifier;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -113,7 +114,7 @@ fn find<'a>(names: &Names<'a>, wanted: Oid) -> Option<(&'a TableDescriptor, &'a 
 }
 
 /// `a, b, (a + b)`.
-pub(super) fn statistics_columns(names: &Names<'_>, wanted: Oid) -> Option<String> {
+pub(crate) fn statistics_columns(names: &Names<'_>, wanted: Oid) -> Option<String> {
     let (table, s) = find(names, wanted)?;
     let columns =
         s.columns.iter().filter_map(|number| table.column(*number)).map(|c| quote_identifier(&c.name));
@@ -121,7 +122,7 @@ pub(super) fn statistics_columns(names: &Names<'_>, wanted: Oid) -> Option<Strin
 }
 
 /// `pg_get_statisticsobjdef`.
-pub(super) fn statistics_definition(names: &Names<'_>, wanted: Oid) -> Option<String> {
+pub(crate) fn statistics_definition(names: &Names<'_>, wanted: Oid) -> Option<String> {
     let (table, s) = find(names, wanted)?;
     let words = [('d', "ndistinct"), ('f', "dependencies"), ('m', "mcv")];
     let kinds: Vec<&str> = words.iter().filter(|(l, _)| s.kinds.contains(l)).map(|(_, word)| *word).collect();
@@ -133,6 +134,6 @@ pub(super) fn statistics_definition(names: &Names<'_>, wanted: Oid) -> Option<St
 }
 
 /// Whether the search path finds it by its name.
-pub(super) fn statistics_visible(names: &Names<'_>, wanted: Oid) -> Option<bool> {
+pub(crate) fn statistics_visible(names: &Names<'_>, wanted: Oid) -> Option<bool> {
     find(names, wanted).map(|(_, s)| names.path().contains(&s.schema))
 }

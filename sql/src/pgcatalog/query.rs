@@ -4,14 +4,13 @@
 //! other clauses so that they end where SELECT does. While a query's clauses are written, `indent` is
 //! `CLAUSE` further on: that is where lines inside its expressions begin.
 
-use super::Names;
 use super::expression::{Printer, Scope, Style};
 use crate::Oid;
-use crate::bind::without_collation;
+use crate::bind::{Names, function_shown, without_collation};
 use crate::catalog::{Descriptor, StoredRelation};
 use crate::ir::{
     Aggregate, ColumnRef, Cte, CteBody, Distinct, Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode,
-    FromItem, JoinKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, SetOp, SetOpKind, SortKey,
+    FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind, SortKey,
     Subquery, SubqueryKind, Target, WindowCall, WindowSpec,
 };
 use crate::quote::quote_identifier;
@@ -99,10 +98,10 @@ impl<'a> Printer<'a> {
     }
 
     /// What an item of FROM is called: by its alias, or by the name that its relation has today.
-    fn range_name<'c>(&'c self, range: &'c RangeEntry) -> &'c str {
+    fn range_name<'c>(&'c self, range: &'c FromEntry) -> &'c str {
         let relation = match &range.kind {
-            RangeKind::Table(table) => Some(table),
-            RangeKind::Subquery { query, .. } => query.view.as_ref(),
+            FromKind::Table(table) => Some(table),
+            FromKind::Subquery { query, .. } => query.view.as_ref(),
             _ => None,
         };
         let written = |known: &&StoredRelation| {
@@ -136,7 +135,7 @@ impl<'a> Printer<'a> {
                 let at = column.range.0 as usize;
                 let Some(range) = query.ranges.get(at) else { return String::new() };
                 let shown = range.columns.iter().find(|c| c.number == column.column);
-                if let RangeKind::Join { merged } = &range.kind
+                if let FromKind::Join { merged } = &range.kind
                     && range.alias.is_empty()
                 {
                     let side = usize::try_from(column.column - 1).ok().and_then(|at| merged.get(at));
@@ -198,7 +197,7 @@ impl<'a> Printer<'a> {
         self.indent += CLAUSE;
         self.text(" ");
         if let [FromItem::Range(range)] = &query.from[..]
-            && let RangeKind::Values(rows) = &query.ranges[range.0 as usize].kind
+            && let FromKind::Values(rows) = &query.ranges[range.0 as usize].kind
             && passes_on(query, *range)
         {
             return self.values(rows);
@@ -301,7 +300,7 @@ impl<'a> Printer<'a> {
         let Some(Scope::Query(query, _)) = self.scopes.get(level) else { return None };
         let range = query.ranges.get(column.range.0 as usize)?;
         let shown = range.columns.iter().find(|c| c.number == column.column)?;
-        if let RangeKind::Join { merged } = &range.kind
+        if let FromKind::Join { merged } = &range.kind
             && range.alias.is_empty()
             && let Some(ExprKind::Column(side)) =
                 merged.get(usize::try_from(column.column).ok()? - 1).map(|e| &e.kind)
@@ -312,7 +311,7 @@ impl<'a> Printer<'a> {
     }
 
     /// What a column of FROM is called: by its alias, or as its relation calls it today.
-    fn column_name<'c>(&self, range: &'c RangeEntry, column: &'c RangeColumn) -> &'c str {
+    fn column_name<'c>(&self, range: &'c FromEntry, column: &'c FromColumn) -> &'c str {
         let Some((relation, today)) = source_column(range, column.number) else { return &column.name };
         let mut then =
             self.then.iter().filter(|known| known.oid == relation).flat_map(|known| &known.columns);
@@ -323,14 +322,14 @@ impl<'a> Printer<'a> {
     }
 
     /// Whether the columns have other names than their source gives them. Functions always write theirs.
-    fn renames_columns(&self, range: &RangeEntry) -> bool {
+    fn renames_columns(&self, range: &FromEntry) -> bool {
         let mut shown = range.columns.iter();
         match &range.kind {
-            RangeKind::Functions { .. } => true,
-            RangeKind::Subquery { query, .. } if query.view.is_none() => {
+            FromKind::Functions { .. } => true,
+            FromKind::Subquery { query, .. } if query.view.is_none() => {
                 !shown.map(|c| &c.name).eq(visible(query).map(|target| &target.name))
             }
-            RangeKind::Values(_) => shown.enumerate().any(|(at, c)| c.name != format!("column{}", at + 1)),
+            FromKind::Values(_) => shown.enumerate().any(|(at, c)| c.name != format!("column{}", at + 1)),
             _ => shown.any(|c| {
                 source_column(range, c.number).is_some_and(|(_, today)| self.column_name(range, c) != today)
             }),
@@ -375,7 +374,7 @@ impl<'a> Printer<'a> {
     }
 
     /// ON, or USING where the join has merged columns: they stand first in its range, one a comparison.
-    fn condition(&mut self, kind: JoinKind, on: Option<&'a Expr>, merged: Option<&'a RangeEntry>) {
+    fn condition(&mut self, kind: JoinKind, on: Option<&'a Expr>, merged: Option<&'a FromEntry>) {
         match (on, merged) {
             (Some(on), Some(merged)) => {
                 let count = if let ExprKind::And(items) = &on.kind { items.len() } else { 1 };
@@ -394,7 +393,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn range(&mut self, query: &'a Query, index: RangeIndex) {
+    fn range(&mut self, query: &'a Query, index: FromIndex) {
         let at = index.0 as usize;
         let Some(range) = query.ranges.get(at) else { return };
         let shown = match self.scopes.last() {
@@ -402,9 +401,9 @@ impl<'a> Printer<'a> {
             _ => range.alias.clone(),
         };
         let own_name = match &range.kind {
-            RangeKind::Table(table) => self.relation(table.oid()),
-            RangeKind::Virtual(oid) => self.relation(*oid),
-            RangeKind::Subquery { query: inner, lateral } => match &inner.view {
+            FromKind::Table(table) => self.relation(table.oid()),
+            FromKind::Virtual(oid) => self.relation(*oid),
+            FromKind::Subquery { query: inner, lateral } => match &inner.view {
                 Some(view) => self.relation(view.oid()),
                 None => {
                     self.text(if *lateral { "LATERAL (" } else { "(" });
@@ -413,14 +412,14 @@ impl<'a> Printer<'a> {
                     String::new()
                 }
             },
-            RangeKind::Values(rows) => {
+            FromKind::Values(rows) => {
                 self.text("(");
                 self.text(" ");
                 self.values(rows);
                 self.text(")");
                 String::new()
             }
-            RangeKind::Functions { calls, ordinality } => {
+            FromKind::Functions { calls, ordinality } => {
                 for (at, function) in calls.iter().enumerate() {
                     self.text(if at > 0 { ", " } else { "" });
                     self.expr(&function.call, true);
@@ -428,13 +427,13 @@ impl<'a> Printer<'a> {
                 self.text(if *ordinality { " WITH ORDINALITY" } else { "" });
                 String::new()
             }
-            RangeKind::Cte { .. } | RangeKind::WorkTable { .. } => {
+            FromKind::Cte { .. } | FromKind::WorkTable { .. } => {
                 let name = self.cte_name(&range.kind).unwrap_or_else(|| range.alias.clone());
                 let quoted = quote_identifier(&name);
                 self.text(&quoted);
                 name
             }
-            RangeKind::Join { .. } | RangeKind::Given(_) => String::new(),
+            FromKind::Join { .. } | FromKind::Given(_) => String::new(),
         };
         let renames_columns = self.renames_columns(range);
         if renames_columns || shown != own_name {
@@ -456,8 +455,8 @@ impl<'a> Printer<'a> {
         self.names.relation(oid).map_or_else(String::new, |(_, name)| name.to_owned())
     }
 
-    fn cte_name(&self, kind: &RangeKind) -> Option<String> {
-        let (RangeKind::Cte { levels_up, index } | RangeKind::WorkTable { levels_up, index }) = kind else {
+    fn cte_name(&self, kind: &FromKind) -> Option<String> {
+        let (FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index }) = kind else {
             return None;
         };
         let level = (self.scopes.len() - 1).checked_sub(usize::from(*levels_up))?;
@@ -596,8 +595,7 @@ impl<'a> Printer<'a> {
 
     pub(super) fn function_name(&self, function: crate::Oid) -> String {
         let own = Registry::get().proc(without_collation(function)).map(|row| self.names.function_shown(row));
-        let user =
-            || self.names.catalog.function(function).map(|found| super::routine::shown(self.names, found));
+        let user = || self.names.catalog.function(function).map(|found| function_shown(self.names, found));
         own.or_else(user).unwrap_or_else(|| "?".to_owned())
     }
 
@@ -709,7 +707,7 @@ fn visible(query: &Query) -> impl Iterator<Item = &Target> {
 }
 
 /// Whether a query gives the columns of its only range and nothing else: it is a plain VALUES.
-fn passes_on(query: &Query, range: RangeIndex) -> bool {
+fn passes_on(query: &Query, range: FromIndex) -> bool {
     let columns = query.ranges[range.0 as usize].columns.iter().map(|c| c.number);
     let given = visible(query).map(|target| match &target.expr.kind {
         ExprKind::Column(c) if c.range == range && c.levels_up == 0 => c.column,
@@ -736,9 +734,9 @@ fn join_words(kind: JoinKind, has_condition: bool) -> &'static str {
 }
 
 /// The columns that a table of FROM got since the query was written.
-fn added_columns(range: &RangeEntry) -> impl Iterator<Item = &str> {
+fn added_columns(range: &FromEntry) -> impl Iterator<Item = &str> {
     let table = match &range.kind {
-        RangeKind::Table(table) => match &**table {
+        FromKind::Table(table) => match &**table {
             Descriptor::Table(table) => Some(table),
             _ => None,
         },
@@ -750,10 +748,10 @@ fn added_columns(range: &RangeEntry) -> impl Iterator<Item = &str> {
 }
 
 /// The relation that a column of FROM is one of, and the column's name there.
-fn source_column(range: &RangeEntry, number: i16) -> Option<(Oid, &str)> {
+fn source_column(range: &FromEntry, number: i16) -> Option<(Oid, &str)> {
     let descriptor = match &range.kind {
-        RangeKind::Table(table) => table,
-        RangeKind::Subquery { query, .. } => query.view.as_ref()?,
+        FromKind::Table(table) => table,
+        FromKind::Subquery { query, .. } => query.view.as_ref()?,
         _ => return None,
     };
     let name = match &**descriptor {

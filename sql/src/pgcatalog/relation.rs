@@ -1,21 +1,25 @@
 //! `pg_class`.
 
-use super::definition::{INFORMATION_SCHEMA, virtual_table_by_oid, virtual_tables};
-use super::names::{builtin_index, builtin_indexes};
-use super::value::{count, flag, letter, name, oid, optional, texts};
-use super::{CatalogCx, Names, Row, VirtualTable, column_statistics, partition, privilege};
-use crate::catalog::{AclItem, CatalogSnapshot, Descriptor, Persistence, TableDescriptor};
+use super::{CatalogCx, column_statistics, partition, privilege};
+use crate::bind::Names;
+use crate::bind::names::{builtin_index, builtin_indexes};
+use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
+use crate::catalog::builtin::{self, Row, rows_of};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, Persistence, TableDescriptor, VirtualTable, virtual_table_by_oid,
+    virtual_tables,
+};
 use crate::oid::derived;
+use crate::privilege::builtin_acl;
 use crate::types::Datum;
-use crate::words::{ObjectKind, Privileges, ReplicaIdentity};
+use crate::words::ReplicaIdentity;
 use crate::{Oid, Result};
-use std::sync::OnceLock;
 
 /// The table access method that PostgreSQL names `heap`: rows by key, whatever the engine.
 const HEAP: Oid = Oid(2);
 pub(super) const BTREE: Oid = Oid(403);
 /// `pg_class` itself.
-pub(super) const PG_CLASS: Oid = Oid(1259);
+pub(crate) const PG_CLASS: Oid = Oid(1259);
 
 /// What differs between the kinds of relations.
 struct Class<'a> {
@@ -104,7 +108,7 @@ const ACL: usize = 30;
 /// `pg_init_privs`. Nobody can change the privileges of built-in relations: the first ones are those that they have.
 pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut all = vec![];
-    for known in super::builtin::rows("pg_init_privs") {
+    for known in builtin::rows("pg_init_privs") {
         let mut row = known.clone();
         if let (Datum::Oid(relation), Datum::Oid(PG_CLASS)) = (&known[0], &known[1]) {
             let class = rows(cx, *relation)?;
@@ -142,7 +146,7 @@ fn one(names: &Names<'_>, relation: Oid) -> Option<Row> {
         return Some(builtin(table, names).row());
     }
     builtin_index(relation).map(|index| {
-        let columns = super::builtin::rows_of("pg_index", 0, index.oid);
+        let columns = rows_of("pg_index", 0, index.oid);
         let columns = columns.first().and_then(|row| row.get(2)).cloned();
         let columns = if let Some(Datum::Int2(n)) = columns { n as usize } else { 0 };
         let class = Class { method: BTREE, kind: 'i', columns, ..plain(index.oid, index.name, index.schema) };
@@ -177,40 +181,6 @@ fn plain(oid: Oid, name: &str, schema: Oid) -> Class<'_> {
         acl: Datum::Null,
         options: Datum::Null,
     }
-}
-
-/// Catalogs that only superusers may read.
-pub(super) fn is_secret(table: &VirtualTable) -> bool {
-    table.schema != INFORMATION_SCHEMA
-        && matches!(
-            table.name,
-            "pg_authid"
-                | "pg_shadow"
-                | "pg_largeobject"
-                | "pg_statistic"
-                | "pg_statistic_ext_data"
-                | "pg_user_mapping"
-                | "pg_subscription"
-                | "pg_hba_file_rules"
-                | "pg_ident_file_mappings"
-                | "pg_file_settings"
-                | "pg_config"
-                | "pg_backend_memory_contexts"
-                | "pg_shmem_allocations"
-                | "pg_replication_origin_status"
-        )
-}
-
-/// The privilege list of a catalog: everybody may read most of them.
-pub(crate) fn builtin_acl(table: &VirtualTable) -> &'static [AclItem] {
-    static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
-    let items = ITEMS.get_or_init(|| {
-        let grantor = Oid::BOOTSTRAP_ROLE;
-        let own =
-            AclItem { grantee: grantor, grantor, privileges: ObjectKind::Table.all(), ..AclItem::default() };
-        [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
-    });
-    if is_secret(table) { &items[..1] } else { items }
 }
 
 fn builtin<'a>(table: &'a VirtualTable, names: &Names<'_>) -> Class<'a> {

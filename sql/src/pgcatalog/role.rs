@@ -1,7 +1,8 @@
 //! `pg_authid` and the views over it, `pg_auth_members`, `pg_db_role_setting`.
 
-use super::value::{flag, name, oid, oids, optional, texts};
-use super::{CatalogCx, Row};
+use super::CatalogCx;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, name, oid, oids, optional, texts};
 use crate::catalog::{Descriptor, Membership, RoleDescriptor};
 use crate::types::Datum;
 use crate::{Oid, Result};

@@ -1,11 +1,16 @@
 //! Functions of users: `pg_proc`, and their definitions as SQL text.
 
-use super::value::{count, flag, letter, letters, name, named, oid, oids, oidvector, texts};
-use super::{CatalogCx, Names, Row, builtin, definition, expression, privilege};
+use super::{CatalogCx, expression, privilege};
+use crate::bind::Names;
+use crate::bind::names::function::qualified;
+use crate::catalog::builtin::value::{
+    count, flag, letter, letters, name, named, oid, oids, oidvector, texts,
+};
+use crate::catalog::builtin::{self, Row, definition};
 use crate::catalog::{Descriptor, FunctionArg, FunctionDescriptor};
 use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::{ProcKind, Registry};
-use crate::session::settings::split_identifiers;
+use crate::settings::split_identifiers;
 use crate::types::{Datum, TypeRef};
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -99,12 +104,12 @@ fn row(names: &Names<'_>, function: &FunctionDescriptor) -> Row {
     )
 }
 
-pub(super) fn default(names: &Names<'_>, arg: &FunctionArg) -> Option<String> {
+pub(crate) fn default(names: &Names<'_>, arg: &FunctionArg) -> Option<String> {
     Some(expression::free(names, arg.ty, arg.default.as_ref()?))
 }
 
 /// `a integer, b integer DEFAULT 2, OUT c text`.
-pub(super) fn arguments(names: &Names<'_>, function: &FunctionDescriptor, defaults: bool) -> String {
+pub(crate) fn arguments(names: &Names<'_>, function: &FunctionDescriptor, defaults: bool) -> String {
     let all = function.parameters();
     let listed = all.iter().filter(|(mode, ..)| *mode != 't');
     let one = |(mode, name, ty, arg): &(char, &str, TypeRef, Option<&FunctionArg>)| {
@@ -130,7 +135,7 @@ fn declared(names: &Names<'_>, name: &str, ty: TypeRef) -> String {
 }
 
 /// `integer`, `SETOF text`, `TABLE(a integer)`.
-pub(super) fn result(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+pub(crate) fn result(names: &Names<'_>, function: &FunctionDescriptor) -> String {
     let table = function.columns.iter().filter(|column| column.mode == 't');
     let table: Vec<String> = table.map(|column| declared(names, &column.name, column.ty)).collect();
     let ty = names.type_shown(function.returns.oid);
@@ -141,27 +146,9 @@ pub(super) fn result(names: &Names<'_>, function: &FunctionDescriptor) -> String
     }
 }
 
-/// The function's name, qualified unless the search path finds it.
-pub(crate) fn shown(names: &Names<'_>, function: &FunctionDescriptor) -> String {
-    let mut visible = names.path().into_iter().filter(|schema| {
-        names.catalog.functions_named(*schema, &function.name).any(|f| f.arg_types() == function.arg_types())
-    });
-    if visible.next() == Some(function.schema) {
-        quote_identifier(&function.name)
-    } else {
-        qualified(names, function)
-    }
-}
-
-/// The function's name with its schema.
-pub(super) fn qualified(names: &Names<'_>, function: &FunctionDescriptor) -> String {
-    let schema = names.schema(function.schema).map(quote_identifier).unwrap_or_default();
-    format!("{schema}.{}", quote_identifier(&function.name))
-}
-
 /// What `pg_get_functiondef` writes.
 struct Definition<'a> {
-    name: String,
+    pub(crate) name: String,
     arguments: String,
     /// `None`: it is a procedure.
     result: Option<String>,
@@ -200,7 +187,7 @@ fn volatility(letter: char) -> &'static str {
 }
 
 /// `pg_get_functiondef`.
-pub(super) fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+pub(crate) fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> String {
     let word = |is_so: bool, word: &'static str| if is_so { word } else { "" };
     let mut options = [
         volatility(function.volatility),
@@ -251,7 +238,7 @@ fn parallel(letter: Option<char>) -> &'static str {
 }
 
 /// The same for a function of PostgreSQL's own; `None`: there is none, or it has no such definition.
-pub(super) fn builtin_definition(
+pub(crate) fn builtin_definition(
     names: &Names<'_>,
     wanted: Oid,
     arguments: String,

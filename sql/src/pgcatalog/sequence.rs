@@ -1,8 +1,9 @@
 //! `pg_sequence` and `pg_sequences`.
 
-use super::value::{flag, name, oid, optional};
-use super::{CatalogCx, Row};
+use super::CatalogCx;
 use crate::Result;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, name, oid, optional};
 use crate::catalog::{Descriptor, SequenceDescriptor};
 use crate::privilege::need::require_sequence;
 use crate::types::Datum;

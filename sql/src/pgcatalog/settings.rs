@@ -1,11 +1,12 @@
 //! `pg_settings`: what the session's settings are, with PostgreSQL's descriptions.
 
-use super::definition::File;
-use super::value::{flag, name, optional, texts};
-use super::{CatalogCx, Row};
+use super::CatalogCx;
 use crate::Result;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::definition::File;
+use crate::catalog::builtin::value::{flag, name, optional, texts};
 use crate::privilege::tell::may_examine;
-use crate::session::settings::find;
+use crate::settings::find;
 use crate::types::datetime::MICROS_PER_SECOND;
 use crate::types::datetime::abbreviation::{self, Meaning};
 use crate::types::{Datum, Interval};

@@ -1,13 +1,13 @@
-//! Where each virtual table gets its rows: one line a relation.
+//! Where each virtual table gets its rows: one line per relation.
 
-use super::definition::VirtualTable;
-use super::information_schema::{privileges, routines, types as standard};
-use super::{CatalogCx, Row};
+use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
-    activity, aggregate, attribute, builtin, cast, collation, column_statistics, comment, constraint,
-    database, depend, extension, index, information_schema, jobs, locks, partition, policy, relation, role,
-    routine, sequence, settings, statistics, trigger, types, views,
+    CatalogCx, activity, aggregate, attribute, cast, collation, column_statistics, comment, constraint,
+    database, depend, extension, index, jobs, locks, partition, policy, relation, role, routine, sequence,
+    settings, statistics, trigger, types, views,
 };
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{CatalogSnapshot, VirtualTable};
 use crate::{Oid, Result, SqlError};
 
 type RowsFor = fn(&VirtualTable, &CatalogCx<'_>) -> Result<Vec<Row>>;
@@ -16,7 +16,7 @@ type Rows = fn(&CatalogCx<'_>) -> Result<Vec<Row>>;
 type RowsOf = fn(&CatalogCx<'_>, Oid) -> Result<Vec<Row>>;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Source {
+pub(crate) enum Source {
     /// Rows of PostgreSQL and of extensions only: users cannot make more.
     Builtin,
     Computed(Rows),
@@ -235,13 +235,25 @@ const INFORMATION_SCHEMA: &[(&str, Source)] = &[
 ];
 
 /// The source of a relation; what has no line is not built.
-pub(super) fn of(pg_catalog: bool, name: &str) -> Source {
-    let lines = if pg_catalog { PG_CATALOG } else { INFORMATION_SCHEMA };
-    lines.iter().find(|(relation, _)| *relation == name).map_or(Source::NotBuilt, |(_, source)| *source)
+pub(crate) fn of(table: &VirtualTable) -> Source {
+    let lines = if table.schema == Oid::PG_CATALOG { PG_CATALOG } else { INFORMATION_SCHEMA };
+    lines.iter().find(|(relation, _)| *relation == table.name).map_or(Source::NotBuilt, |(_, source)| *source)
 }
 
-pub(super) fn rows(table: &VirtualTable, source: Source, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    match source {
+/// Whether only PostgreSQL and extensions have rows in it.
+pub(super) fn is_builtin(table: &VirtualTable) -> bool {
+    matches!(of(table), Source::Builtin)
+}
+
+/// Its rows, if they are PostgreSQL's own and always the same.
+pub(super) fn builtin_rows(table: &VirtualTable, catalog: &CatalogSnapshot) -> Option<&'static [Row]> {
+    let is_same = is_builtin(table) && builtin::brought(table.name, catalog).next().is_none();
+    is_same.then(|| builtin::rows(table.name))
+}
+
+/// All rows; 0A000 for a relation whose contents are not built.
+pub(crate) fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    match of(table) {
         Source::Builtin => {
             let own = builtin::rows(table.name).iter().cloned();
             Ok(own.chain(builtin::brought(table.name, cx.catalog)).collect())
@@ -257,13 +269,13 @@ pub(super) fn rows(table: &VirtualTable, source: Source, cx: &CatalogCx<'_>) -> 
 }
 
 /// The rows that belong to one object, if they come cheaper than all.
-pub(super) fn rows_of(
-    source: Source,
+pub(crate) fn rows_of(
+    table: &VirtualTable,
     cx: &CatalogCx<'_>,
     position: usize,
     oid: Oid,
 ) -> Option<Result<Vec<Row>>> {
-    match source {
+    match of(table) {
         Source::Keyed(rows, key) if key == position && oid != Oid::NONE => Some(rows(cx, oid)),
         _ => None,
     }
@@ -277,7 +289,7 @@ mod tests {
     fn every_line_names_a_relation() {
         for (schema, lines) in [("pg_catalog", PG_CATALOG), ("information_schema", INFORMATION_SCHEMA)] {
             for (name, _) in lines {
-                assert!(super::super::virtual_table(schema, name).is_some(), "{schema}.{name}");
+                assert!(crate::catalog::virtual_table(schema, name).is_some(), "{schema}.{name}");
             }
         }
     }

@@ -1,9 +1,11 @@
 //! The views of PostgreSQL's counters. This server counts none (`track_counts` is off and says so):
 //! there is a row for each object, with the zeros that PostgreSQL shows under that setting.
 
-use super::definition::{VirtualTable, virtual_table, virtual_tables};
-use super::value::{name, oid, optional};
-use super::{CatalogCx, Row, constraint, names, sequence};
+use super::{CatalogCx, constraint, database, sequence};
+use crate::bind::names;
+use crate::catalog::builtin::value::{name, oid, optional};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{VirtualColumn, VirtualTable, virtual_tables};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
@@ -27,7 +29,7 @@ impl Which {
 
 /// A row with the values that are known; counters are 0, everything else is null.
 fn counted(view: &VirtualTable, known: &[(&str, Datum)]) -> Row {
-    let value = |column: &super::VirtualColumn| {
+    let value = |column: &VirtualColumn| {
         let found = known.iter().find(|(name, _)| *name == column.name);
         found.map_or_else(|| nothing(column.ty.oid), |(_, value)| value.clone())
     };
@@ -82,7 +84,7 @@ pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<
         ];
         Some(counted(view, &known))
     };
-    let builtin = super::builtin::rows("pg_index").iter().filter(|_| which != Which::User);
+    let builtin = builtin::rows("pg_index").iter().filter(|_| which != Which::User);
     let builtin = builtin.filter_map(|r| match (&r[0], &r[1]) {
         (Datum::Oid(index), Datum::Oid(table)) => row(*table, *index, names::builtin_index(*index)?.name),
         _ => None,
@@ -105,8 +107,7 @@ pub(super) fn of_sequences(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
 }
 
 pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let pg_database = virtual_table("pg_catalog", "pg_database");
-    let databases = pg_database.map_or(Ok(vec![]), |table| table.rows(cx))?;
+    let databases = database::databases(cx)?;
     let sessions = cx.session.sessions.activity();
     let row = |database: Row| {
         let here =

@@ -1,17 +1,18 @@
 //! Every relation that has rows gives them in its own shape.
 
+use super::source;
 use super::*;
-use crate::catalog::CatalogSnapshot;
-use crate::kernels::tests::session;
+use crate::catalog::{CatalogSnapshot, virtual_table, virtual_tables};
+use crate::info::SessionInfo;
 
 #[test]
 fn rows_have_a_value_for_each_column() {
-    let (catalog, session) = (CatalogSnapshot::default(), session());
+    let (catalog, session) = (CatalogSnapshot::default(), SessionInfo::neutral());
     let cx =
         CatalogCx { catalog: &catalog, session: &session, sequences: &Default::default(), statistics: None };
     let mut filled = 0;
     for table in virtual_tables() {
-        let Ok(rows) = table.rows(&cx) else { continue };
+        let Ok(rows) = source::rows(table, &cx) else { continue };
         filled += usize::from(!rows.is_empty());
         for row in rows {
             assert_eq!(row.len(), table.columns.len(), "{}", table.name);

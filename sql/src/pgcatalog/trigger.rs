@@ -1,12 +1,14 @@
 //! Triggers: `pg_trigger`, `information_schema.triggers`, and their definitions as SQL text.
 
+use super::CatalogCx;
 use super::constraint::tables;
 use super::expression::{self, Style};
 use super::information_schema::{owns, sees_constraints};
-use super::value::{count, flag, int2vector, letter, name, named, oid, optional};
-use super::{CatalogCx, Names, Row, VirtualTable, definition, routine};
 use crate::Result;
-use crate::catalog::{TableDescriptor, Trigger};
+use crate::bind::{Names, function_shown};
+use crate::catalog::builtin::value::{count, flag, int2vector, letter, name, named, oid, optional};
+use crate::catalog::builtin::{Row, definition};
+use crate::catalog::{TableDescriptor, Trigger, VirtualTable};
 use crate::quote::{quote_identifier, quote_standard};
 use crate::types::Datum;
 use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
@@ -108,13 +110,13 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 
 /// `EXECUTE FUNCTION f('a')`.
 fn action(names: &Names<'_>, trigger: &Trigger) -> String {
-    let function = names.catalog.function(trigger.function).map(|f| routine::shown(names, f));
+    let function = names.catalog.function(trigger.function).map(|f| function_shown(names, f));
     let args: Vec<String> = trigger.args.iter().map(|arg| quote_standard(arg)).collect();
     format!("EXECUTE FUNCTION {}({})", function.unwrap_or_default(), args.join(", "))
 }
 
 /// `pg_get_triggerdef`.
-pub(super) fn definition(
+pub(crate) fn definition(
     names: &Names<'_>,
     table: &TableDescriptor,
     trigger: &Trigger,

@@ -1,8 +1,10 @@
 //! `pg_type`, `pg_enum` and `pg_range`.
 
-use super::definition::INFORMATION_SCHEMA;
-use super::value::{flag, letter, name, oid};
-use super::{CatalogCx, Names, Row, builtin, expression, privilege};
+use super::{CatalogCx, expression, privilege};
+use crate::bind::Names;
+use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
+use crate::catalog::builtin::value::{flag, letter, name, oid};
+use crate::catalog::builtin::{self, Row};
 use crate::catalog::{AccessMethod, Descriptor, Domain, TypeDefinition, TypeDescriptor};
 use crate::oid::derived;
 use crate::registry::{RangeRow, Registry};
@@ -248,7 +250,7 @@ pub(super) fn labels(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 }
 
 /// A type's schema and catalog name, as `udt_schema` and `udt_name` show it.
-pub(super) fn schema_and_name(names: &super::Names<'_>, ty: Oid) -> (String, String) {
+pub(crate) fn schema_and_name(names: &Names<'_>, ty: Oid) -> (String, String) {
     if let Some(row) = Registry::get().type_by_oid(ty).filter(|row| !row.is_of_extension()) {
         let schema = if row.namespace == INFORMATION_SCHEMA { "information_schema" } else { "pg_catalog" };
         return (schema.to_owned(), row.name.to_owned());

@@ -1,13 +1,17 @@
-//! `pg_tables`, `pg_views`, `pg_indexes`.
+//! `pg_tables`, `pg_views`, `pg_indexes`, and the definitions that they show.
 
 use super::constraint::tables as all_tables;
-use super::definition::{virtual_table_by_oid, virtual_tables};
 use super::expression::Style;
-use super::value::{flag, name, optional};
-use super::{CatalogCx, Row, builtin, deparse, functions, relation};
-use crate::Result;
-use crate::catalog::{Descriptor, ViewDescriptor};
+use super::{CatalogCx, deparse, relation};
+use crate::bind::{self, BindContext, Names, ParamTypes};
+use crate::catalog::builtin::value::{flag, name, optional};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{Descriptor, ViewDescriptor, virtual_table_by_oid, virtual_tables};
+use crate::ir::Query;
+use crate::pgcatalog::query;
+use crate::quote::quote_identifier;
 use crate::types::Datum;
+use crate::{Oid, Result};
 
 pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
@@ -46,7 +50,7 @@ pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         .filter(|t| t.kind == 'v')
         .map(|t| vec![name(t.schema_name()), name(t.name), name("postgres"), Datum::Null]);
     let own = own_views(cx).into_iter().map(|v| {
-        let definition = name(functions::view_definition(&names, v, Style::Plain));
+        let definition = name(view_definition(&names, v, Style::Plain));
         vec![optional(names.schema(v.schema)), name(&v.name), optional(names.role(v.owner)), definition]
     });
     Ok(builtin.chain(own).collect())
@@ -64,7 +68,7 @@ pub(super) fn materialized(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             Datum::Null,
             flag(cx.catalog.indexes_of(t.oid).next().is_some()),
             flag(t.materialized.as_ref().is_some_and(|m| m.populated)),
-            name(functions::view_definition(&names, &view, Style::Plain)),
+            name(view_definition(&names, &view, Style::Plain)),
         ])
     };
     Ok(all_tables(cx).into_iter().filter_map(row).collect())
@@ -80,7 +84,7 @@ pub(super) fn indexes(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             continue;
         };
         let space = if table.shared { name("pg_global") } else { Datum::Null };
-        let definition = optional(functions::builtin_index_definition(&names, *index));
+        let definition = optional(builtin_index_definition(&names, *index));
         rows.push(vec![name(table.schema_name()), name(table.name), name(index_name), space, definition]);
     }
     for table in all_tables(cx) {
@@ -95,4 +99,77 @@ pub(super) fn indexes(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         }
     }
     Ok(rows)
+}
+
+/// Column names of a built-in relation.
+pub(crate) fn builtin_columns(table: Oid, keys: &[Datum]) -> String {
+    let columns = virtual_table_by_oid(table).map_or(&[][..], |t| &t.columns);
+    let name = |key: &Datum| match key {
+        Datum::Int2(key) => columns.iter().find(|c| c.number == *key).map(|c| quote_identifier(c.name)),
+        _ => None,
+    };
+    keys.iter().filter_map(name).collect::<Vec<_>>().join(", ")
+}
+
+/// The statement that would make an index of a built-in catalog.
+pub(crate) fn builtin_index_definition(names: &Names<'_>, index: Oid) -> Option<String> {
+    let rows = builtin::rows_of("pg_index", 0, index);
+    let row = rows.first()?;
+    let (Datum::Oid(table), Datum::Bool(unique), Datum::Array(keys)) = (&row[1], &row[4], &row[15]) else {
+        return None;
+    };
+    let (_, name) = names.relation(index)?;
+    Some(format!(
+        "CREATE {}INDEX {} ON {} USING btree ({})",
+        if *unique { "UNIQUE " } else { "" },
+        quote_identifier(name),
+        names.relation_qualified(*table)?,
+        builtin_columns(*table, &keys.items)
+    ))
+}
+
+/// A view's query, ending in a semicolon as PostgreSQL prints it. One that no longer binds is shown as
+/// it was written.
+pub(crate) fn view_definition(names: &Names<'_>, view: &ViewDescriptor, style: Style) -> String {
+    let columns: Vec<String> = view.columns.iter().map(|c| c.name.clone()).collect();
+    match bound_view(names, view) {
+        Ok(bound) => query::query(names, &bound, &columns, &view.query.relations, style) + ";",
+        Err(_) => format!(" {};", view.query.text.trim().trim_end_matches(';')),
+    }
+}
+
+/// A view's query, bound where the view stands.
+pub(crate) fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Query> {
+    let mut params = ParamTypes::default();
+    let mut cx = BindContext {
+        catalog: names.catalog,
+        search_path: &[view.schema, Oid::PUBLIC],
+        session: names.session,
+        params: &mut params,
+    };
+    bind::bind_stored_again(&mut cx, &view.query)
+}
+
+/// Events of `pg_relation_is_updatable`: 1 shifted by PostgreSQL's number of the command.
+pub(crate) const UPDATE: i32 = 1 << 2;
+
+const INSERT: i32 = 1 << 3;
+
+pub(crate) const DELETE: i32 = 1 << 4;
+
+/// Which rows of a relation can be changed, as events.
+pub(crate) fn updatable(names: &Names<'_>, relation: Oid) -> i32 {
+    let all = INSERT | UPDATE | DELETE;
+    match names.catalog.get(relation).map(|d| &**d) {
+        Some(Descriptor::Table(table)) if table.materialized.is_none() => all,
+        Some(Descriptor::View(view)) => {
+            match bound_view(names, view).ok().map(|query| bind::shown_columns(&query)) {
+                Some(Some(columns)) if columns.iter().any(Option::is_some) => all,
+                Some(Some(_)) => DELETE,
+                _ => 0,
+            }
+        }
+        None if virtual_table_by_oid(relation).is_some_and(|table| table.kind == 'r') => all,
+        _ => 0,
+    }
 }

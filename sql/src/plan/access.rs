@@ -1,8 +1,9 @@
 //! Ways to the rows of one table, with the values that name them.
 
-use crate::Oid;
-use crate::expr::Compiled;
+use crate::expr::{Compiled, EvalContext};
 use crate::table::TableCodec;
+use crate::types::Datum;
+use crate::{Oid, Result};
 use std::sync::Arc;
 use storage::engine::Direction;
 use storage::key::ColumnOrder;
@@ -111,5 +112,14 @@ impl Access {
             Access::List(list) => list.index,
             Access::Key(_) | Access::Current(_) | Access::Rows(_) => None,
         }
+    }
+}
+
+impl TableRead {
+    /// The whole condition on a row that changed since it was found: an index access guaranteed some
+    /// conjuncts of the old row only.
+    pub(crate) fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {
+        let condition = self.recheck.as_ref().or(self.filter.as_ref());
+        condition.map_or(Ok(true), |condition| condition.passes(eval, values))
     }
 }

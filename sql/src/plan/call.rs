@@ -2,11 +2,11 @@
 //! executor around them. And CALL, which runs a procedure.
 
 use super::select::{is_one_select, is_scalar};
-use super::{OutputColumn, PlanContext, PlanKind};
+use super::{PlanContext, PlanKind};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::FunctionColumn;
 use crate::expr::{Compiled, compile};
-use crate::ir::{ExprKind, Query};
+use crate::ir::{ExprKind, OutputColumn, Query};
 use crate::privilege::Object;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};

@@ -1,8 +1,10 @@
 //! How to reach the rows of a system catalog: by the values of one column, or all of them.
 
+use crate::catalog::builtin::Row;
+use crate::catalog::virtual_table_by_oid;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, RangeIndex};
-use crate::pgcatalog::{CatalogRows, KeyValues, Row, virtual_table_by_oid};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex};
+use crate::pgcatalog::{CatalogRows, KeyValues};
 use crate::plan::table_read::{depends_on_rows, slot_of};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
@@ -31,7 +33,7 @@ pub struct CatalogKey {
 
 impl CatalogRead {
     /// The way to rows that meet conditions over `range` alone.
-    pub(crate) fn choose(relation: Oid, range: RangeIndex, conditions: Vec<Expr>) -> Result<CatalogRead> {
+    pub(crate) fn choose(relation: Oid, range: FromIndex, conditions: Vec<Expr>) -> Result<CatalogRead> {
         let slots = |column| slot_of(column, range, usize::from(u16::MAX));
         let key = |e: &Expr| {
             let (position, value, listed) = equality(e, range)?;
@@ -84,7 +86,7 @@ impl CatalogRead {
 }
 
 /// How many rows of a system catalog conditions over it alone may let through, and how many have to be looked at.
-pub(super) fn expected(relation: Oid, range: RangeIndex, conditions: &[&Expr]) -> (f64, f64) {
+pub(super) fn expected(relation: Oid, range: FromIndex, conditions: &[&Expr]) -> (f64, f64) {
     let Some(table) = virtual_table_by_oid(relation) else { return (1.0, 1.0) };
     let size = table.usual_size() as f64;
     let mut looks = size;
@@ -109,12 +111,12 @@ const FEW: f64 = 8.0;
 const OTHER: f64 = 0.5;
 
 /// Whether a condition names rows by the value of a column.
-pub(super) fn is_key(condition: &Expr, range: RangeIndex) -> bool {
+pub(super) fn is_key(condition: &Expr, range: FromIndex) -> bool {
     equality(condition, range).is_some()
 }
 
 /// `column = value`, `value = column` and `column = ANY (array)`, with values that need no row.
-fn equality(e: &Expr, range: RangeIndex) -> Option<(usize, &Expr, bool)> {
+fn equality(e: &Expr, range: FromIndex) -> Option<(usize, &Expr, bool)> {
     let is_equality = |operator| Registry::get().operator(operator).is_some_and(|row| row.name == "=");
     match &e.kind {
         ExprKind::Call { operator, args, .. } if is_equality(*operator) => {
@@ -133,7 +135,7 @@ fn equality(e: &Expr, range: RangeIndex) -> Option<(usize, &Expr, bool)> {
     }
 }
 
-fn position_of(e: &Expr, range: RangeIndex) -> Option<usize> {
+fn position_of(e: &Expr, range: FromIndex) -> Option<usize> {
     match &e.kind {
         ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => position_of(arg, range),
         ExprKind::Column(ColumnRef { levels_up: 0, range: of, column }) if *of == range => {

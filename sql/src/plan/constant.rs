@@ -3,9 +3,9 @@
 
 use super::PlanContext;
 use crate::bind::{self, ParamTypes};
+use crate::expr::CallContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Bound, Expr, ExprKind, rewrite};
-use crate::kernels::CallContext;
 use crate::parse::Statement;
 use crate::registry::{Registry, Volatility};
 

@@ -1,11 +1,11 @@
 //! The plan of a declared cursor. Behind its columns each row has the storage keys of the rows that it was made of: WHERE
 //! CURRENT OF finds them by these.
 
-use super::prepare::plan_query;
+use super::choose::plan_query;
 use super::{Effort, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
-use crate::ir::{Bound, ColumnRef, Distinct, Expr, ExprKind, Query, ROW_KEY, RangeIndex, RangeKind, Target};
+use crate::ir::{Bound, ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, ROW_KEY, Target};
 use crate::parse::Statement;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -38,13 +38,13 @@ pub fn prepare_cursor(
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }
 
-fn row_key(range: RangeIndex) -> Target {
+fn row_key(range: FromIndex) -> Target {
     let column = ColumnRef { levels_up: 0, range, column: ROW_KEY };
     Target::of(Expr::new(ExprKind::Column(column), TypeRef::of(Oid::BYTEA)))
 }
 
 /// The tables of a query whose rows are theirs: one, or several if it locks them.
-fn tables_of(query: &Query) -> Vec<(RangeIndex, Oid)> {
+fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
     let gathers = query.aggregated
         || !query.group_by.is_empty()
         || !query.windows.is_empty()
@@ -53,9 +53,9 @@ fn tables_of(query: &Query) -> Vec<(RangeIndex, Oid)> {
     if gathers || (query.ranges.len() > 1 && query.locking.is_empty()) {
         return vec![];
     }
-    let table = |(at, entry): (usize, &crate::ir::RangeEntry)| match &entry.kind {
-        RangeKind::Table(descriptor) => match &**descriptor {
-            Descriptor::Table(table) => Some((RangeIndex(at as u32), table.oid)),
+    let table = |(at, entry): (usize, &crate::ir::FromEntry)| match &entry.kind {
+        FromKind::Table(descriptor) => match &**descriptor {
+            Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,
         },
         _ => None,

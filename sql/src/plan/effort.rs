@@ -1,8 +1,7 @@
 //! Which statements compute for long though they touch few rows: those with calls whose time their arguments do not bound.
 
-use crate::extension;
 use crate::ir::{Bound, Expr, ExprKind, Query};
-use crate::registry::Registry;
+use crate::registry::{Registry, extension};
 
 /// `prosrc` of such functions, or how it begins: hashes of passwords, patterns, texts and arrays of any length,
 /// numbers of any precision.

@@ -1,6 +1,6 @@
 //! INSERT, UPDATE and DELETE: the rows to change, and everything a changed row has to pass.
 //!
-//! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and subqueries ask of the relational path. `merge`: MERGE. `default`: the values
+//! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and subqueries ask of the batch executor. `merge`: MERGE. `default`: the values
 //! of columns that no statement gives. `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
 
 mod by_query;
@@ -15,16 +15,15 @@ use super::access::{Access, TableRead};
 use super::prepare::PlanContext;
 use super::select::{is_scalar, plan_select, sequence_calls, wanted_columns};
 use super::table_read::{choose, slot_of};
-use super::{OutputColumn, SelectPlan};
+use super::{RoutineBody, SelectPlan};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::{Column, Descriptor, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::{
-    ColumnRef, ConflictAction, Expr, ExprKind, InsertSource, Modify, ModifyKind, OnConflict, Overriding,
-    Query, RangeIndex, RowRule, rewrite,
+    ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
+    OutputColumn, Overriding, Query, RowRule, rewrite,
 };
-use crate::plan::RelationalPlan;
-use crate::plpgsql::Block;
+use crate::plan::BatchPlan;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -80,7 +79,7 @@ pub enum TargetRows {
 #[derive(Debug)]
 pub struct TriggerPlan {
     pub trigger: Trigger,
-    pub(crate) body: Block,
+    pub(crate) body: RoutineBody,
     /// WHEN over the old row, then the new one (slots from the table's width on).
     pub condition: Option<Compiled>,
 }
@@ -184,10 +183,10 @@ pub enum InsertRows {
     /// `ColumnSource::Input` takes from.
     Values {
         rows: Vec<Vec<ColumnSource>>,
-        computed: Option<Box<RelationalPlan>>,
+        computed: Option<Box<BatchPlan>>,
     },
     Select(Box<SelectPlan>),
-    Relational(Box<RelationalPlan>),
+    Batch(Box<BatchPlan>),
 }
 
 /// Where the value of a column of a new row comes from.
@@ -247,7 +246,7 @@ pub(crate) fn plan_modify(
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
         }
     }
-    let codec = catalog.codec(table.oid)?;
+    let codec = TableCodec::of(catalog, table.oid)?;
     let compiler = RowCompiler { cx, table, width: codec.width(), modify, around };
     let mut elsewhere = Elsewhere::new(codec.width());
     let written = modify.returning.iter().map(|t| t.expr.clone()).collect();
@@ -277,7 +276,7 @@ pub(crate) fn plan_modify(
 
 /// What rows of a table have to pass when the action of a foreign key changes them.
 pub(crate) fn plan_referential(cx: &PlanContext, table: Oid) -> Result<ModifyPlan> {
-    let codec = cx.catalog.codec(table)?;
+    let codec = TableCodec::of(&cx.catalog, table)?;
     let modify = nothing(cx, table)?;
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
     compiler.plan(codec.clone(), ModifyAction::Referential, None)
@@ -355,7 +354,7 @@ impl RowCompiler<'_> {
 
     /// An expression over the table's row (range 0).
     fn row_expr(&self, expr: &Expr) -> Result<Compiled> {
-        compile(expr, &|c| slot_of(c, RangeIndex(0), self.width))
+        compile(expr, &|c| slot_of(c, FromIndex(0), self.width))
     }
 
     /// Expressions over the target's row and columns of elsewhere, subqueries allowed.
@@ -378,13 +377,13 @@ impl RowCompiler<'_> {
         let plain = by_query::is_plain(self.modify)
             && elsewhere.columns.is_empty()
             && asked().all(is_scalar)
-            && wanted_columns(asked(), RangeIndex(0), self.width).is_some();
+            && wanted_columns(asked(), FromIndex(0), self.width).is_some();
         let all: Vec<usize> = self.table.live_columns().map(position).collect();
         if let Some(cursor) = &self.modify.current_of {
             if !plain {
                 return Err(SqlError::not_built("WHERE CURRENT OF with other tables or subqueries"));
             }
-            let mut read = choose(codec, RangeIndex(0), query.filter.as_ref(), &[], false, all)?;
+            let mut read = choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all)?;
             read.filter = read.recheck.take().or(read.filter);
             read.access = Access::Current(cursor.clone());
             return Ok(TargetRows::Table(read));
@@ -393,7 +392,7 @@ impl RowCompiler<'_> {
             let found = by_query::target_query(self.modify, elsewhere, self.around);
             return Ok(TargetRows::Query(Box::new(found)));
         }
-        choose(codec, RangeIndex(0), query.filter.as_ref(), &[], false, all).map(TargetRows::Table)
+        choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all).map(TargetRows::Table)
     }
 
     fn update(
@@ -463,7 +462,7 @@ impl RowCompiler<'_> {
                 let query = self.around.source(&self.modify.query.ctes, query);
                 match plan_select(&query, &self.cx.catalog)? {
                     Some(plan) => InsertRows::Select(Box::new(plan)),
-                    None => InsertRows::Relational(Box::new(RelationalPlan::new(query))),
+                    None => InsertRows::Batch(Box::new(BatchPlan::new(query))),
                 }
             }
         };
@@ -545,9 +544,9 @@ impl RowCompiler<'_> {
         rewrite::expr(&mut expr, 0, &mut |e, depth| {
             if let ExprKind::Column(c) = &mut e.kind
                 && c.levels_up == depth
-                && c.range == RangeIndex(1)
+                && c.range == FromIndex(1)
             {
-                *c = ColumnRef { range: RangeIndex(0), column: c.column + self.width as i16, ..*c };
+                *c = ColumnRef { range: FromIndex(0), column: c.column + self.width as i16, ..*c };
             }
             Ok(())
         })?;
@@ -607,4 +606,26 @@ fn only_default(command: &str, column: &Column) -> SqlError {
     let error =
         error.with_detail(format!("Column \"{name}\" is an identity column defined as GENERATED ALWAYS."));
     if command == "INSERT" { error.with_hint("Use OVERRIDING SYSTEM VALUE to override.") } else { error }
+}
+
+impl ModifyPlan {
+    /// The command's name in PostgreSQL's messages.
+    pub fn command(&self) -> &'static str {
+        match self.action {
+            ModifyAction::Insert { .. } => "INSERT",
+            ModifyAction::Update { .. } => "UPDATE",
+            ModifyAction::Delete { .. } | ModifyAction::Referential => "DELETE",
+            ModifyAction::Merge { .. } => "MERGE",
+        }
+    }
+
+    /// The command tag for a number of rows.
+    pub fn tag(&self, rows: u64) -> String {
+        match self.action {
+            ModifyAction::Insert { .. } => format!("INSERT 0 {rows}"),
+            ModifyAction::Update { .. } => format!("UPDATE {rows}"),
+            ModifyAction::Delete { .. } | ModifyAction::Referential => format!("DELETE {rows}"),
+            ModifyAction::Merge { .. } => format!("MERGE {rows}"),
+        }
+    }
 }

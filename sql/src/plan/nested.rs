@@ -3,12 +3,12 @@
 //!
 //! The items of FROM are read one inside the other (a nested loop). The columns of a row that was read are constants for
 //! what comes after it: they follow the statement's parameters, item after item. So each table is read by the
-//! key or index that its conditions name, as the point path reads it, and a subquery finds the row around it among its
+//! key or index that its conditions name, as the row executor reads it, and a subquery finds the row around it among its
 //! parameters. `order` finds the order of the items, `source` how each is read, `asked` plans subqueries, `number` window
 //! functions, `sets` functions that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
 //!
 //! Nothing tells before how many rows that will be. When they are too many, the statement starts anew on the
-//! relational path (`exec::nested`).
+//! batch executor (`exec::nested`).
 
 mod asked;
 mod extremes;
@@ -26,13 +26,13 @@ pub(crate) use source::NestedSource;
 pub use source::NestedTable;
 
 use super::access::TableRead;
+use super::order::{CallOrder, is_sortable};
 use super::table_read::is_volatile;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, Query, RangeKind, SortKey, TableFunction, rewrite};
-use crate::plan::RelationalPlan;
+use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, SortKey, TableFunction, rewrite};
+use crate::plan::BatchPlan;
 use crate::registry::Registry;
-use crate::relational::{CallOrder, is_sortable};
 use crate::{Oid, Result, kernels};
 use asked::Asking;
 
@@ -40,7 +40,7 @@ use asked::Asking;
 pub struct NestedPlan {
     pub query: NestedQuery,
     /// For more rows than fit here.
-    pub otherwise: RelationalPlan,
+    pub otherwise: BatchPlan,
 }
 
 /// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the
@@ -121,10 +121,10 @@ pub struct GroupCall {
     pub(crate) order: Vec<(Compiled, CallOrder)>,
 }
 
-/// Plans a query; `None`: its shape needs the relational path.
+/// Plans a query; `None`: its shape needs the batch executor.
 pub(super) fn plan_nested(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<NestedPlan>> {
     let planned = plan(query, catalog, highest_param(query)?)?;
-    Ok(planned.map(|planned| NestedPlan { query: planned, otherwise: RelationalPlan::new(query.clone()) }))
+    Ok(planned.map(|planned| NestedPlan { query: planned, otherwise: BatchPlan::new(query.clone()) }))
 }
 
 /// Plans a query whose rows begin with `given` values.
@@ -221,13 +221,13 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     let mut sources = vec![];
     for entry in &query.ranges {
         match &entry.kind {
-            RangeKind::Functions { calls, .. } => sources.extend(calls.iter().flat_map(operands)),
-            RangeKind::Values(rows) => sources.extend(rows.iter().flatten().cloned()),
+            FromKind::Functions { calls, .. } => sources.extend(calls.iter().flat_map(operands)),
+            FromKind::Values(rows) => sources.extend(rows.iter().flatten().cloned()),
             _ => {}
         }
     }
     sources.iter().for_each(&mut visit);
-    let functions = |kind: &RangeKind| matches!(kind, RangeKind::Functions { .. });
+    let functions = |kind: &FromKind| matches!(kind, FromKind::Functions { .. });
     let mut others = query.clone();
     others.ranges.retain(|entry| !functions(&entry.kind));
     others.for_each_expr(&mut |expr| visit(expr));
@@ -246,7 +246,7 @@ fn operands(function: &TableFunction) -> Vec<Expr> {
     }
 }
 
-/// Volatile functions that only look at the server: they may run again on the relational path.
+/// Volatile functions that only look at the server: they may run again in the batch executor.
 const LOOKS: [&str; 7] = [
     "pg_blocking_pids",
     "pg_database_size",

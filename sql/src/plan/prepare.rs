@@ -1,20 +1,18 @@
 //! From a parsed statement to a plan.
 
 use super::call::{lone_call, plan_procedure};
+use super::choose::{executor, plan_query};
+use super::explain::{ExplainPlan, Options};
 use super::modify::{Around, plan_modify};
-use super::nested::plan_nested;
-use super::parts::plan_parts;
+use super::modifying_cte::plan_parts;
 use super::pull_up::pull_up;
-use super::select::plan_select;
-use super::{Effort, Locks, OutputColumn, Plan, PlanKind, locks_of};
+use super::{Effort, Locks, Plan, PlanKind, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
-use crate::explain::{self, ExplainPlan};
-use crate::ir::{Bound, Query, Target};
+use crate::info::SessionInfo;
+use crate::ir::{Bound, OutputColumn, Target};
 use crate::parse::{Body, Explain, ExplainFormat, Statement};
-use crate::plan::RelationalPlan;
 use crate::privilege::need;
-use crate::session::SessionInfo;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Tree;
@@ -134,7 +132,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
         }
         _ => None,
     };
-    let options = explain::Options {
+    let options = Options {
         analyze: explain.analyze,
         verbose: explain.verbose,
         costs: explain.costs,
@@ -168,28 +166,6 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
     }))
 }
 
-fn executor(cx: &PlanContext) -> &str {
-    cx.info.settings.get("phantom.executor").map_or("auto", String::as_str)
-}
-
-/// The path of a query: the point path where it can, unless `phantom.executor` names one.
-pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind> {
-    pull_up(&mut query)?;
-    let executor = executor(cx);
-    let relational = |query| PlanKind::Relational(Box::new(RelationalPlan::new(query)));
-    if executor == "relational" {
-        return Ok(relational(query));
-    }
-    if let Some(plan) = plan_select(&query, &cx.catalog)? {
-        return Ok(PlanKind::Select(plan));
-    }
-    match plan_nested(&query, &cx.catalog)? {
-        Some(plan) => Ok(PlanKind::Nested(Box::new(plan))),
-        None if executor == "point" => Err(SqlError::not_built("this query with phantom.executor = point")),
-        None => Ok(relational(query)),
-    }
-}
-
 /// The visible columns of a target list.
 pub(super) fn output_columns(targets: &[Target]) -> Vec<OutputColumn> {
     let visible = targets.iter().filter(|t| !t.junk);
@@ -200,4 +176,15 @@ pub(super) fn output_columns(targets: &[Target]) -> Vec<OutputColumn> {
             origin: t.origin,
         })
         .collect()
+}
+
+/// The type behind a type name, for PREPARE's parameter list.
+pub(crate) fn resolve_type(
+    catalog: &CatalogSnapshot,
+    info: &Arc<SessionInfo>,
+    ty: &sqlparser::ast::DataType,
+) -> Result<TypeRef> {
+    let mut params = ParamTypes::default();
+    let search_path = &info.search_path;
+    bind::resolve_type(&mut BindContext { catalog, search_path, session: info, params: &mut params }, ty)
 }

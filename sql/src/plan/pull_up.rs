@@ -5,7 +5,7 @@ use super::select::is_one_select;
 use super::table_read::has_volatile;
 use crate::bind::conjuncts_of;
 use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromItem, JoinKind, Query, RangeIndex, RangeKind, rewrite,
+    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite,
 };
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -36,7 +36,7 @@ fn flatten(query: &mut Query) -> Result<()> {
         }
     }
     for entry in &mut query.ranges {
-        if let RangeKind::Subquery { query: inner, .. } = &mut entry.kind {
+        if let FromKind::Subquery { query: inner, .. } = &mut entry.kind {
             flatten(inner)?;
         }
     }
@@ -52,7 +52,7 @@ fn flatten(query: &mut Query) -> Result<()> {
         return Ok(());
     }
     let mut merged = vec![];
-    for range in (0..query.ranges.len() as u32).map(RangeIndex) {
+    for range in (0..query.ranges.len() as u32).map(FromIndex) {
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
         if let Some(place) = place.filter(|place| fits(query, range, *place)) {
             merge(query, range, place)?;
@@ -62,7 +62,7 @@ fn flatten(query: &mut Query) -> Result<()> {
     if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
 }
 
-fn place_of(item: &FromItem, range: RangeIndex, free: bool) -> Option<Place> {
+fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
     let is_it = |item: &FromItem| matches!(item, FromItem::Range(own) if *own == range);
     match item {
         FromItem::Range(_) => (free && is_it(item)).then_some(Place::Free),
@@ -79,8 +79,8 @@ fn place_of(item: &FromItem, range: RangeIndex, free: bool) -> Option<Place> {
 }
 
 /// Whether a range is a query that can stand in the one around it.
-fn fits(query: &Query, range: RangeIndex, place: Place) -> bool {
-    let RangeKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
+fn fits(query: &Query, range: FromIndex, place: Place) -> bool {
+    let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
     let plain = is_one_select(inner)
         && !inner.from.is_empty()
         && inner.order_by.is_empty()
@@ -93,7 +93,7 @@ fn fits(query: &Query, range: RangeIndex, place: Place) -> bool {
         && !inner
             .ranges
             .iter()
-            .any(|entry| matches!(&entry.kind, RangeKind::Values(rows) if reads_rows(rows)));
+            .any(|entry| matches!(&entry.kind, FromKind::Values(rows) if reads_rows(rows)));
     let is_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0 && c.column > 0);
     let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
     // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
@@ -118,7 +118,7 @@ fn is_volatile(query: &Query) -> bool {
 }
 
 /// Whether anything reads whole rows or system columns of a range.
-fn is_read_whole(query: &Query, range: RangeIndex) -> bool {
+fn is_read_whole(query: &Query, range: FromIndex) -> bool {
     let mut found = false;
     query.for_each_query(0, &mut |inner, depth| {
         inner.for_each_expr(&mut |e| {
@@ -133,9 +133,9 @@ fn is_read_whole(query: &Query, range: RangeIndex) -> bool {
     found
 }
 
-fn merge(query: &mut Query, range: RangeIndex, place: Place) -> Result<()> {
+fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
     let entry = &mut query.ranges[range.0 as usize].kind;
-    let RangeKind::Subquery { query: inner, .. } = std::mem::replace(entry, RangeKind::Values(vec![])) else {
+    let FromKind::Subquery { query: inner, .. } = std::mem::replace(entry, FromKind::Values(vec![])) else {
         return Err(SqlError::internal("a query in FROM that is none"));
     };
     let (mut inner, base) = (*inner, query.ranges.len() as u32);
@@ -152,7 +152,7 @@ fn merge(query: &mut Query, range: RangeIndex, place: Place) -> Result<()> {
     })?;
     let Query { ranges, mut from, filter, targets, .. } = inner;
     query.ranges.extend(ranges);
-    from.iter_mut().for_each(|item| renumber(item, &|own| RangeIndex(own.0 + base)));
+    from.iter_mut().for_each(|item| renumber(item, &|own| FromIndex(own.0 + base)));
     let cross = |left, right| FromItem::Join {
         kind: JoinKind::Cross,
         left: Box::new(left),
@@ -180,7 +180,7 @@ fn merge(query: &mut Query, range: RangeIndex, place: Place) -> Result<()> {
 /// Puts `new` in the place of a range; below an outer join the join asks `filter`.
 fn put(
     item: &mut FromItem,
-    range: RangeIndex,
+    range: FromIndex,
     new: &mut Option<FromItem>,
     filter: &mut Option<Expr>,
     place: Place,
@@ -213,7 +213,7 @@ fn both(first: Option<Expr>, second: Option<Expr>) -> Option<Expr> {
     }
 }
 
-fn renumber(item: &mut FromItem, to: &dyn Fn(RangeIndex) -> RangeIndex) {
+fn renumber(item: &mut FromItem, to: &dyn Fn(FromIndex) -> FromIndex) {
     match item {
         FromItem::Range(range) => *range = to(*range),
         FromItem::Join { left, right, range, .. } => {
@@ -227,10 +227,10 @@ fn renumber(item: &mut FromItem, to: &dyn Fn(RangeIndex) -> RangeIndex) {
 }
 
 /// Takes ranges that nothing reads any more out of a query.
-fn forget(query: &mut Query, gone: &[RangeIndex]) -> Result<()> {
-    let left = (0..query.ranges.len() as u32).map(RangeIndex).filter(|range| !gone.contains(range));
-    let places: FxHashMap<RangeIndex, RangeIndex> = left.zip((0..).map(RangeIndex)).collect();
-    let to = |range: RangeIndex| places.get(&range).copied().unwrap_or(range);
+fn forget(query: &mut Query, gone: &[FromIndex]) -> Result<()> {
+    let left = (0..query.ranges.len() as u32).map(FromIndex).filter(|range| !gone.contains(range));
+    let places: FxHashMap<FromIndex, FromIndex> = left.zip((0..).map(FromIndex)).collect();
+    let to = |range: FromIndex| places.get(&range).copied().unwrap_or(range);
     query.from.iter_mut().for_each(|item| renumber(item, &to));
     rewrite::query(query, 0, &mut |e, depth| {
         if let ExprKind::Column(column) = &mut e.kind
@@ -243,7 +243,7 @@ fn forget(query: &mut Query, gone: &[RangeIndex]) -> Result<()> {
     let mut at = 0;
     query.ranges.retain(|_| {
         at += 1;
-        places.contains_key(&RangeIndex(at - 1))
+        places.contains_key(&FromIndex(at - 1))
     });
     Ok(())
 }

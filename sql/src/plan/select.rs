@@ -1,11 +1,12 @@
-//! SELECT on the point path: rows of one table, filtered, projected, limited.
+//! SELECT in the row executor: rows of one table, filtered, projected, limited.
 
 use super::access::{Access, TableRead};
 use super::table_read::{choose, has_volatile, slot_of};
 use crate::Result;
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromItem, Query, RangeIndex, RangeKind, RowLock};
+use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, RowLock};
+use crate::table::TableCodec;
 
 /// A SELECT over one table, or over no table at all.
 #[derive(Debug)]
@@ -54,7 +55,7 @@ pub(crate) fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Op
         }));
     };
     let Descriptor::Table(table) = descriptor else { return Ok(None) };
-    let codec = catalog.codec(table.oid)?;
+    let codec = TableCodec::of(catalog, table.oid)?;
     let width = codec.width();
     let wanted = wanted_columns(visible.clone().chain(&query.filter), range, width);
     let Some(wanted) = wanted else { return Ok(None) };
@@ -82,21 +83,21 @@ pub(crate) fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Op
 
 enum Source<'q> {
     Nothing,
-    Table(RangeIndex, &'q Descriptor),
+    Table(FromIndex, &'q Descriptor),
 }
 
 fn source_of(query: &Query) -> Option<Source<'_>> {
     match &query.from[..] {
         [] => Some(Source::Nothing),
         [FromItem::Range(range)] => match &query.ranges.get(range.0 as usize)?.kind {
-            RangeKind::Table(descriptor) => Some(Source::Table(*range, descriptor)),
+            FromKind::Table(descriptor) => Some(Source::Table(*range, descriptor)),
             _ => None,
         },
         _ => None,
     }
 }
 
-/// Whether the point path has everything that the query asks for.
+/// Whether the row executor has everything that the query asks for.
 fn fits(query: &Query) -> bool {
     let exprs =
         query.targets.iter().map(|t| &t.expr).chain(&query.filter).chain(&query.limit).chain(&query.offset);
@@ -137,7 +138,7 @@ pub(super) fn is_scalar(expr: &Expr) -> bool {
 /// (whole rows, system columns).
 pub(super) fn wanted_columns<'e>(
     exprs: impl Iterator<Item = &'e Expr>,
-    range: RangeIndex,
+    range: FromIndex,
     width: usize,
 ) -> Option<Vec<usize>> {
     let mut wanted = vec![];
@@ -162,7 +163,7 @@ pub(crate) fn sequence_calls<'e>(exprs: impl Iterator<Item = &'e Expr>) -> Resul
     let mut arguments = vec![];
     for expr in exprs {
         expr.walk(&mut |e| match &e.kind {
-            ExprKind::Call { function, args, .. } if *function == crate::kernels::NEXTVAL => {
+            ExprKind::Call { function, args, .. } if *function == NEXTVAL => {
                 arguments.extend(args.first().filter(|a| is_constant(a)));
             }
             _ => {}

@@ -9,7 +9,7 @@ use super::access::{Access, RangeBound, TableRead};
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, RangeIndex, SortKey};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, SortKey};
 use crate::registry::{Registry, Volatility};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
@@ -44,7 +44,7 @@ pub(crate) enum Indexes {
 /// Chooses the access for `filter` over range `range`; `order_by` is met when `ordered` says so.
 pub(crate) fn choose(
     codec: &Arc<TableCodec>,
-    range: RangeIndex,
+    range: FromIndex,
     filter: Option<&Expr>,
     order_by: &[SortKey],
     limited: bool,
@@ -72,7 +72,7 @@ pub(crate) struct Reached {
 /// As `choose`, with the conjuncts that the access does not guarantee left to the caller.
 pub(crate) fn reach(
     codec: &Arc<TableCodec>,
-    range: RangeIndex,
+    range: FromIndex,
     conjuncts: &[Expr],
     indexes: Indexes,
 ) -> Result<Reached> {
@@ -82,7 +82,7 @@ pub(crate) fn reach(
 
 struct Chooser<'a> {
     codec: &'a Arc<TableCodec>,
-    range: RangeIndex,
+    range: FromIndex,
     conjuncts: &'a [&'a Expr],
     order_by: &'a [SortKey],
     indexes: Indexes,
@@ -264,7 +264,7 @@ fn score(range: &RangeBound) -> u32 {
 }
 
 /// The slot of a column of `range` in the table's row.
-pub(super) fn slot_of(column: ColumnRef, range: RangeIndex, width: usize) -> Option<usize> {
+pub(super) fn slot_of(column: ColumnRef, range: FromIndex, width: usize) -> Option<usize> {
     let slot = usize::try_from(column.column).ok()?.checked_sub(1)?;
     (column.levels_up == 0 && column.range == range && slot < width).then_some(slot)
 }

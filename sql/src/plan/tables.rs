@@ -4,7 +4,7 @@
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Bound, CteBody, Modify, Query, RangeIndex, RangeKind};
+use crate::ir::{Bound, CteBody, FromIndex, FromKind, Modify, Query};
 use crate::words::LockStrength;
 use txn::{LockObject, TableMode};
 
@@ -104,10 +104,10 @@ impl Locks {
 
     fn add_query(&mut self, query: &Query) {
         for (at, entry) in query.ranges.iter().enumerate() {
-            if let RangeKind::Table(descriptor) = &entry.kind
+            if let FromKind::Table(descriptor) = &entry.kind
                 && let Descriptor::Table(table) = &**descriptor
             {
-                let strength = query.lock_on(RangeIndex(at as u32)).map(|lock| lock.strength);
+                let strength = query.lock_on(FromIndex(at as u32)).map(|lock| lock.strength);
                 self.rows = self.rows.max(strength);
                 let mode = if strength.is_some() { TableMode::RowShare } else { TableMode::AccessShare };
                 self.add(table, mode);

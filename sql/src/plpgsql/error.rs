@@ -1,19 +1,7 @@
-//! RAISE, and the handlers that errors go to.
+//! The messages and codes of RAISE.
 
-use super::ast::Condition;
+use crate::parse::plpgsql::state_of;
 use crate::{Result, SqlError, SqlState};
-
-impl Condition {
-    /// Whether `EXCEPTION WHEN` takes the error. OTHERS leaves a cancelled statement and a failed ASSERT alone.
-    pub(super) fn takes(self, error: &SqlError) -> bool {
-        match self {
-            Condition::Others => !matches!(error.code(), SqlState::QUERY_CANCELED | SqlState::ASSERT_FAILURE),
-            // A code that ends in 000 stands for its class.
-            Condition::State(state) if state.code().ends_with("000") => state.class() == error.code().class(),
-            Condition::State(state) => state == error.code(),
-        }
-    }
-}
 
 /// Puts the arguments in the place of `%`; `%%` is one percent sign.
 pub(super) fn format(text: &str, args: &[Option<String>]) -> Result<String> {
@@ -52,7 +40,7 @@ pub(super) fn with_options(
                 let named = SqlState::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(value));
                 state = match named {
                     Some((_, state)) => *state,
-                    None => super::parse::state_of(value)?,
+                    None => state_of(value)?,
                 };
             }
             "message" => message.clone_from(value),

@@ -10,18 +10,19 @@ mod loops;
 mod raise;
 mod sql;
 
-pub(crate) use answer::Answer;
-
-use super::ast::{Block, BoundCursor, Declaration, Declared, Plans, Step};
-use super::variables::{self, Record, Variables};
-use crate::bind::{self, ParamTypes};
+use super::ending::end_transaction;
+use crate::bind::{self, Names, ParamTypes};
 use crate::catalog::CatalogSnapshot;
-use crate::exec::{self, ExecContext, MayEnd};
+use crate::exec::access::{
+    Answer, ExecContext, MayEnd, Record, Returned, Variables, check_domain, variables,
+};
+use crate::info::SessionInfo;
+use crate::ir::OutputColumn;
 use crate::oid::derived::row_type;
-use crate::pgcatalog::Names;
-use crate::plan::OutputColumn;
-use crate::relational::HeldRows;
-use crate::session::SessionInfo;
+use crate::parse::Block;
+use crate::parse::plpgsql::ast::{BoundCursor, Declaration, Declared, Step};
+use crate::plan::{Plans, RoutineBody};
+use crate::resources::HeldRows;
 use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
@@ -33,18 +34,6 @@ const TURNS_AT_ONCE: u32 = 1024;
 /// Deepest nesting of functions that call each other, through triggers too.
 const DEEPEST: u16 = 64;
 
-/// What a body gives back.
-#[derive(Debug)]
-pub(crate) enum Returned {
-    /// It came to its end, or RETURN had no value.
-    Nothing,
-    Value(Datum),
-    /// All answers of a function that returns a set.
-    Set(Vec<Datum>),
-    /// NEW, OLD or another record.
-    Record(Record),
-}
-
 /// How a step leaves.
 enum Flow {
     Next,
@@ -55,7 +44,7 @@ enum Flow {
 /// Runs a body: that of the function `of`, or of a DO. `answer` is what RETURN's value has to be; `None`: nobody minds.
 pub(crate) async fn call(
     of: Option<Oid>,
-    body: &Block,
+    body: &RoutineBody,
     variables: Variables,
     answer: Option<&Answer>,
     cx: &mut ExecContext<'_>,
@@ -72,7 +61,7 @@ pub(crate) async fn call(
         answer,
         answers: vec![],
         held: HeldRows::default(),
-        plans: body.plans.clone(),
+        plans: &body.plans,
         rows: 0,
         handled: None,
         turns: 0,
@@ -80,7 +69,7 @@ pub(crate) async fn call(
         bound: vec![],
     };
     run.variables.add("found", TypeRef::of(Oid::BOOL), Datum::Bool(false));
-    let flow = run.block(body, cx).await;
+    let flow = run.block(&body.block, cx).await;
     cx.txn.resume(outer);
     cx.depth -= 1;
     let flow = match flow {
@@ -112,7 +101,7 @@ struct Run<'a> {
     /// Of a function that returns a set, and their memory.
     answers: Vec<Datum>,
     held: HeldRows,
-    plans: Arc<Plans>,
+    plans: &'a Plans,
     /// Rows of the last statement.
     rows: u64,
     /// The error whose handler runs.
@@ -218,7 +207,7 @@ impl Run<'_> {
         self.variables.add_declared(name, declared, Datum::Null);
         match first {
             Some((value, from)) => self.assign(target, value, from, cx).await?,
-            None => exec::check_domain(domain, &Datum::Null, cx)?,
+            None => check_domain(domain, &Datum::Null, cx)?,
         }
         self.variables.restrict(declaration.constant, declaration.not_null)
     }
@@ -362,7 +351,7 @@ impl Run<'_> {
                 let (columns, rows) = self.execute(command, cx).await?;
                 self.put(into.as_ref(), columns.as_deref(), rows, cx).await?;
             }
-            Step::End(ending) => exec::end_transaction(cx, *ending).await?,
+            Step::End(ending) => end_transaction(cx, *ending).await?,
             Step::Call { text, args } => self.call(text, args, cx).await?,
             Step::Diagnostics { stacked, items } => {
                 if *stacked && self.handled.is_none() {

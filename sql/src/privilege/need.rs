@@ -4,15 +4,16 @@
 //! What stands inside a view is asked of the view's owner, the view itself of whoever reads it.
 
 use super::Object;
+use super::builtin::builtin_acl;
 use super::member::is_superuser;
 use super::object::{denied, denied_relation};
-use crate::bind::functions_kept;
-use crate::catalog::{CatalogSnapshot, Column, Descriptor};
-use crate::ir::{
-    Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, InsertSource,
-    MergeAction, MergeClause, Modify, ModifyKind, Query, RangeEntry, RangeIndex, RangeKind,
+use crate::catalog::{
+    CatalogSnapshot, Column, Descriptor, VirtualTable, functions_kept, virtual_table_by_oid,
 };
-use crate::pgcatalog::{VirtualTable, builtin_acl, virtual_table_by_oid};
+use crate::ir::{
+    Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry, FromIndex,
+    FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query,
+};
 use crate::registry::{ProcRow, Registry};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -68,7 +69,7 @@ struct Need {
 
 /// A query around the place in hand: its ranges, and which need each of them stands for.
 struct Level<'q> {
-    ranges: &'q [RangeEntry],
+    ranges: &'q [FromEntry],
     needs: Vec<Option<usize>>,
     ctes: &'q [Cte],
     /// WITH queries that something reads: the others never run.
@@ -112,15 +113,15 @@ impl<'q> Needs<'q> {
         let mut needs = vec![];
         for (at, range) in ranges.iter().enumerate() {
             let need = match &range.kind {
-                RangeKind::Table(_) if at == 0 && target.is_some() => target,
-                RangeKind::Table(table) => Some(self.add(Relation::Own(table.clone()), privileges)),
-                RangeKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
+                FromKind::Table(_) if at == 0 && target.is_some() => target,
+                FromKind::Table(table) => Some(self.add(Relation::Own(table.clone()), privileges)),
+                FromKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
                     Some(table) => Some(self.add(Relation::Builtin(table), privileges)),
                     None => {
                         self.catalog.get(*oid).cloned().map(|own| self.add(Relation::Own(own), privileges))
                     }
                 },
-                RangeKind::Subquery { query, .. } => {
+                FromKind::Subquery { query, .. } => {
                     query.view.clone().map(|view| self.add(Relation::Own(view), privileges))
                 }
                 _ => None,
@@ -162,7 +163,7 @@ impl<'q> Needs<'q> {
     }
 
     /// FOR UPDATE and its relatives need UPDATE beside SELECT.
-    fn locked(&mut self, range: RangeIndex) {
+    fn locked(&mut self, range: FromIndex) {
         let need = self.levels.last().and_then(|level| *level.needs.get(range.0 as usize)?);
         if let Some(need) = need {
             self.list[need].privileges = self.list[need].privileges.with(Privileges::UPDATE);
@@ -173,10 +174,10 @@ impl<'q> Needs<'q> {
     fn body(&mut self, query: &'q Query) {
         for range in &query.ranges {
             match &range.kind {
-                RangeKind::Subquery { query, .. } => self.query(query),
-                RangeKind::Values(rows) => self.exprs(rows.iter().flatten()),
-                RangeKind::Functions { calls, .. } => self.exprs(calls.iter().map(|function| &function.call)),
-                RangeKind::Cte { levels_up, index } => self.cte(*levels_up, *index),
+                FromKind::Subquery { query, .. } => self.query(query),
+                FromKind::Values(rows) => self.exprs(rows.iter().flatten()),
+                FromKind::Functions { calls, .. } => self.exprs(calls.iter().map(|function| &function.call)),
+                FromKind::Cte { levels_up, index } => self.cte(*levels_up, *index),
                 _ => {}
             }
         }
@@ -318,14 +319,14 @@ impl<'q> Needs<'q> {
         e.for_each_child(&mut |child| self.expr_at(child, level));
     }
 
-    fn column(&mut self, level: usize, range: RangeIndex, column: i16) {
+    fn column(&mut self, level: usize, range: FromIndex, column: i16) {
         let at = range.0 as usize;
         let Some(Level { ranges, needs, .. }) = self.levels.get(level) else { return };
         if let Some(need) = needs.get(at).copied().flatten() {
             let need = &mut self.list[need];
             need.privileges = need.privileges.with(Privileges::SELECT);
             need.read.insert(column);
-        } else if let Some(RangeKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
+        } else if let Some(FromKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
             let ranges = usize::try_from(column - 1).ok().and_then(|at| merged.get(at));
             ranges.into_iter().for_each(|e| self.expr_at(e, level));
         }

@@ -3,8 +3,8 @@
 
 use super::Object;
 use super::member::{READ_ALL_SETTINGS, has_rights_of};
-use crate::bind::is_subject;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
+use crate::privilege::member::is_superuser;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -96,4 +96,13 @@ pub(crate) fn require_examine(catalog: &CatalogSnapshot, role: Oid, setting: &st
         setting.to_ascii_lowercase()
     );
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+}
+
+/// Whether the policies of a table apply to a role.
+pub(crate) fn is_subject(catalog: &CatalogSnapshot, role: Oid, table: &TableDescriptor) -> bool {
+    let security = &table.row_security;
+    security.enabled
+        && !is_superuser(catalog, role)
+        && !catalog.role_by_oid(role).is_some_and(|role| role.bypass_rls)
+        && (security.forced || !has_rights_of(catalog, role, table.owner))
 }

@@ -2,14 +2,16 @@
 
 use super::definition::{Column, Definition, Sight, Statement, Types, call_columns, statement, steps_of};
 use super::machine::{Kind, Retry};
-use super::store::{Fields, SCHEMA, as_server, ask, boolean, ensure, int4, int8, text};
-use crate::exec::{ExecContext, Plans, plan_inner};
-use crate::node::schema_name;
+use super::store::{Fields, as_server, ask, boolean, ensure, int4, int8, text};
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::catalog::schema_name;
+use crate::exec::access::ExecContext;
 use crate::parse::definition::{CreateSaga, SagaStep, Work};
 use crate::parse::{self, Body, Isolation};
+use crate::plan::prepare::resolve_type;
+use crate::plan::{Plans, plan_inner};
 use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
-use crate::session::run;
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -70,7 +72,7 @@ async fn remove(name: &str, if_exists: bool, cx: &mut ExecContext<'_>) -> Result
     let role = cx.info.role;
     let info = as_server(cx.info);
     let cx = &mut cx.with_info(&info);
-    let is_known = cx.txn.catalog().snapshot().schema(SCHEMA).is_some();
+    let is_known = cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_some();
     let versions = if is_known { versions(name, cx).await? } else { vec![] };
     match versions.iter().find(|version| version.is_current) {
         Some(current) => retire(name, current, role, cx).await,
@@ -152,7 +154,7 @@ fn analyse(create: &CreateSaga, cx: &ExecContext<'_>) -> Result<Types> {
     let catalog = cx.txn.catalog().shared();
     let mut types = Types::default();
     for (name, ty) in &create.params {
-        types.params.push((name.clone(), run::resolve_type(catalog, cx.info, ty)?.oid));
+        types.params.push((name.clone(), resolve_type(catalog, cx.info, ty)?.oid));
     }
     // Sagas outlive the session and its own schema.
     let schemas = cx.info.search_path.iter().filter(|schema| **schema != Oid::PG_TEMP);
@@ -188,7 +190,13 @@ fn given(statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
             return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
         }
     }
-    let plan = plan_inner(&Plans::default(), &statement.text, statement.params(), cx)?;
+    let plan = plan_inner(
+        &Plans::default(),
+        &statement.text,
+        statement.params(),
+        cx.txn.catalog().shared(),
+        cx.info,
+    )?;
     Ok(plan.columns.iter().flatten().map(|column| (column.name.clone(), column.ty.oid)).collect())
 }
 

@@ -6,10 +6,10 @@
 
 use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
-use crate::exec::{Piece, Plans};
 use crate::parse::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
 use crate::parse::lexer::{end_of, offset_of, tokens_with_names};
-use crate::parse::{self, Body, Definition as Parsed, Isolation};
+use crate::parse::{self, Body, Definition as Parsed, Isolation, Piece};
+use crate::plan::Plans;
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Token;
@@ -28,12 +28,12 @@ pub(super) type Column = (String, Oid);
 
 /// What the texts of a definition mean, as it was when the saga was made.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Types {
+pub(crate) struct Types {
     pub(super) params: Vec<Column>,
     /// Of each step.
-    pub(super) columns: Vec<Vec<Column>>,
+    pub(crate) columns: Vec<Vec<Column>>,
     /// The schemas of the search path.
-    pub(super) schemas: Vec<String>,
+    pub(crate) schemas: Vec<String>,
 }
 
 /// A value that a statement names.
@@ -45,37 +45,37 @@ pub(super) enum Reference {
 
 /// One statement of a step.
 #[derive(Debug)]
-pub(super) struct Statement {
-    pub(super) text: Piece,
+pub(crate) struct Statement {
+    pub(crate) text: Piece,
     /// What `$1`, `$2`, … stand for, and of which types they are.
     pub(super) references: Vec<Reference>,
     pub(super) types: Vec<Oid>,
 }
 
 impl Statement {
-    pub(super) fn params(&self) -> ParamTypes {
+    pub(crate) fn params(&self) -> ParamTypes {
         ParamTypes::declared(&self.types)
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Step {
-    pub(super) name: String,
+pub(crate) struct Step {
+    pub(crate) name: String,
     pub(super) work: Statement,
     pub(super) undo: Option<Statement>,
-    pub(super) timeout: Duration,
+    pub(crate) timeout: Duration,
 }
 
 #[derive(Debug)]
 pub(crate) struct Definition {
-    pub(super) name: String,
-    pub(super) isolation: Isolation,
+    pub(crate) name: String,
+    pub(crate) isolation: Isolation,
     /// From the start of a saga on.
     pub(super) deadline: Option<Duration>,
-    pub(super) types: Types,
-    pub(super) steps: Vec<Step>,
-    pub(super) shape: Shape,
-    pub(super) plans: Plans,
+    pub(crate) types: Types,
+    pub(crate) steps: Vec<Step>,
+    pub(crate) shape: Shape,
+    pub(crate) plans: Plans,
 }
 
 impl Definition {
@@ -105,7 +105,7 @@ impl Definition {
         Ok(Definition { name, isolation, deadline, types, steps, shape, plans: Plans::default() })
     }
 
-    pub(super) fn statement(&self, task: Task) -> Result<&Statement> {
+    pub(crate) fn statement(&self, task: Task) -> Result<&Statement> {
         let step = &self.steps[task.step];
         match task.direction {
             Direction::Forward => Ok(&step.work),

@@ -1,16 +1,16 @@
 //! The functions of sagas that run statements. They do so in the transaction of their caller, with the rights of the
 //! server: who may call what is asked here.
 
-use super::RunningStep;
 use super::define::{missing, plan_text};
 use super::definition::Definition;
-use super::store::{Fields, SCHEMA, as_server, ask, int8, moment, text};
+use super::store::{Fields, as_server, ask, int8, moment, text};
 use super::values::Values;
-use crate::exec::ExecContext;
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::exec::access::ExecContext;
+use crate::info::effects::Effect;
+use crate::info::{SessionInfo, running_step};
 use crate::privilege::member::has_rights_of;
-use crate::session::effects::Effect;
-use crate::session::{SessionInfo, now};
-use crate::types::Datum;
+use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ fn required_text(value: Datum, what: &str) -> Result<String> {
 
 /// The version of a saga's definition that starts now.
 async fn current(name: &str, cx: &mut ExecContext<'_>) -> Result<(i64, Arc<Definition>)> {
-    if cx.txn.catalog().snapshot().schema(SCHEMA).is_none() {
+    if cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_none() {
         return Err(missing(name));
     }
     let select = "SELECT id FROM pg_saga.definition WHERE name = $1 AND is_current";
@@ -76,13 +76,13 @@ async fn current(name: &str, cx: &mut ExecContext<'_>) -> Result<(i64, Arc<Defin
 }
 
 /// A definition by its number: it never changes, so it is read once.
-pub(super) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<Definition>> {
+pub(crate) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<Definition>> {
     /// Beyond them the store begins anew.
     const MOST: usize = 1000;
     let key = (cx.info.database, id);
     let sagas = cx.node.sagas.clone();
-    if let Some(known) = sagas.definitions.lock().get(&key) {
-        return Ok(known.clone());
+    if let Some(known) = sagas.definitions.get(key) {
+        return Ok(known);
     }
     let select = "SELECT source, types FROM pg_saga.definition WHERE id = $1";
     let row = ask(select, &[int8(Some(id))], cx).await?.rows.pop();
@@ -91,11 +91,8 @@ pub(super) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<
     })?);
     let (source, types) = (row.required_text()?, row.required_text()?);
     let definition = Arc::new(Definition::read(&source, &types)?);
-    let mut all = sagas.definitions.lock();
-    if all.len() >= MOST {
-        all.clear();
-    }
-    all.insert(key, definition.clone());
+    sagas.definitions.clear_at(MOST);
+    sagas.definitions.put(key, definition.clone());
     Ok(definition)
 }
 
@@ -162,14 +159,6 @@ async fn lock(key: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Res
     })
 }
 
-/// 55000 outside of a step.
-pub(crate) fn running_step<'s>(session: &'s SessionInfo, function: &str) -> Result<&'s RunningStep> {
-    session.saga.as_deref().ok_or_else(|| {
-        let message = format!("{function}() can only be called by a step of a saga");
-        SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-    })
-}
-
 /// What a person can tell a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
@@ -215,7 +204,7 @@ async fn intervene(
     };
     let reason = required_text(reason, "the reason")?;
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("saga {id} does not exist"));
-    if cx.txn.catalog().snapshot().schema(SCHEMA).is_none() {
+    if cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_none() {
         return Err(missing());
     }
     let select = "SELECT state, compensates, role FROM pg_saga.saga WHERE id = $1 FOR UPDATE";

@@ -4,7 +4,7 @@ use super::drive::Report;
 use super::machine::{Direction, Entry, Log, Moment, Phase, State, Task};
 use super::store::{Fields, ask, boolean, int4, int8, moment, text};
 use super::values::Answer;
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::{Result, SqlError, SqlState};
 use serde_json::Value;
 
@@ -18,10 +18,10 @@ const PHASES: [(&str, Phase); 5] = [
 
 /// By which somebody may write to a saga's log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Claim {
-    pub(super) saga: i64,
-    pub(super) owner: i64,
-    pub(super) revision: i32,
+pub(crate) struct Claim {
+    pub(crate) saga: i64,
+    pub(crate) owner: i64,
+    pub(crate) revision: i32,
 }
 
 impl Claim {
@@ -31,21 +31,21 @@ impl Claim {
 }
 
 /// A saga as its tables have it.
-pub(super) struct Record {
-    pub(super) definition: i64,
-    pub(super) token: String,
-    pub(super) args: Vec<Value>,
-    pub(super) role: crate::Oid,
-    pub(super) revision: i32,
+pub(crate) struct Record {
+    pub(crate) definition: i64,
+    pub(crate) token: String,
+    pub(crate) args: Vec<Value>,
+    pub(crate) role: crate::Oid,
+    pub(crate) revision: i32,
     pub(super) state: State,
     pub(super) deadline: Option<Moment>,
 }
 
 /// What its steps have left.
-pub(super) struct Steps {
-    pub(super) log: Log,
-    pub(super) answers: Vec<Option<Answer>>,
-    pub(super) requests: Vec<(Task, String)>,
+pub(crate) struct Steps {
+    pub(crate) log: Log,
+    pub(crate) answers: Vec<Option<Answer>>,
+    pub(crate) requests: Vec<(Task, String)>,
 }
 
 fn damaged(what: impl std::fmt::Display) -> SqlError {
@@ -76,7 +76,7 @@ fn state_named(name: &str, compensates: bool) -> Result<State> {
 }
 
 /// `None`: the saga is not `owner`'s any more.
-pub(super) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -> Result<Option<Record>> {
+pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -> Result<Option<Record>> {
     let select = "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline
         FROM pg_saga.saga WHERE id = $1 AND owner = $2";
     let Some(row) = ask(select, &[int8(Some(saga)), int8(Some(owner))], cx).await?.rows.pop() else {
@@ -90,7 +90,7 @@ pub(super) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -
     Ok(Some(Record { definition, token, args, role, revision, state, deadline: row.number() }))
 }
 
-pub(super) async fn read_steps(
+pub(crate) async fn read_steps(
     saga: i64,
     record: &Record,
     steps: usize,
@@ -120,25 +120,25 @@ pub(super) async fn read_steps(
 }
 
 /// Whether the saga is still who claims it; from then on it stays so until the transaction ends.
-pub(super) async fn hold(claim: &Claim, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub(crate) async fn hold(claim: &Claim, cx: &mut ExecContext<'_>) -> Result<bool> {
     let select = "SELECT 1 FROM pg_saga.saga WHERE id = $1 AND owner = $2 AND revision = $3 FOR SHARE";
     Ok(!ask(select, &claim.params(), cx).await?.rows.is_empty())
 }
 
 /// One line of the log.
-pub(super) struct Line<'a> {
-    pub(super) task: Task,
-    pub(super) name: &'a str,
-    pub(super) entry: Entry,
+pub(crate) struct Line<'a> {
+    pub(crate) task: Task,
+    pub(crate) name: &'a str,
+    pub(crate) entry: Entry,
     /// What a call says, when it begins for the first time.
-    pub(super) request: Option<&'a str>,
-    pub(super) report: Option<&'a Report>,
+    pub(crate) request: Option<&'a str>,
+    pub(crate) report: Option<&'a Report>,
     /// When the attempt began, which counts if it is the first, and when this is written.
-    pub(super) began: Moment,
-    pub(super) now: Moment,
+    pub(crate) began: Moment,
+    pub(crate) now: Moment,
 }
 
-pub(super) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'_>) -> Result<()> {
     let entry = line.entry;
     let phase = PHASES.iter().find(|(_, phase)| *phase == entry.phase).map(|(name, _)| *name);
     let (answer, error) = match line.report {
@@ -173,7 +173,7 @@ pub(super) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
 }
 
 /// Gives the saga a new state. One that is over, or waits for a person, belongs to nobody. `false`: it is not ours.
-pub(super) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub(crate) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let stays = matches!(state, State::Running | State::Compensating);
     let compensates =
@@ -199,7 +199,7 @@ pub(super) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut Exec
 }
 
 /// Leaves the saga to whoever takes it up from that moment on. `false`: it is not ours.
-pub(super) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub(crate) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $4
         WHERE id = $1 AND owner = $2 AND revision = $3";
@@ -207,7 +207,7 @@ pub(super) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>
 }
 
 /// Takes up to `most` sagas that are due; their numbers.
-pub(super) async fn claim(
+pub(crate) async fn claim(
     owner: i64,
     most: usize,
     now: Moment,
@@ -226,20 +226,20 @@ pub(super) async fn claim(
 }
 
 /// When the next saga that nobody drives is due.
-pub(super) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Moment>> {
+pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Moment>> {
     let select = "SELECT next_run FROM pg_saga.saga WHERE next_run IS NOT NULL ORDER BY next_run LIMIT 1";
     Ok(ask(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
 }
 
 /// Frees the sagas of nodes that are gone. With one node that is everybody but `owner`.
-pub(super) async fn free_orphans(owner: i64, now: Moment, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(crate) async fn free_orphans(owner: i64, now: Moment, cx: &mut ExecContext<'_>) -> Result<()> {
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $2
         WHERE state IN ('running', 'compensating') AND owner <> $1";
     ask(update, &[int8(Some(owner)), moment(Some(now))], cx).await.map(drop)
 }
 
 /// How many sagas are in a state.
-pub(super) async fn count(state: State, cx: &mut ExecContext<'_>) -> Result<u64> {
+pub(crate) async fn count(state: State, cx: &mut ExecContext<'_>) -> Result<u64> {
     let select = "SELECT count(*) FROM pg_saga.saga WHERE state = $1";
     let row = ask(select, &[text(Some(state_name(state)))], cx).await?.rows.pop();
     row.map_or(Ok(0), |row| Fields::of(row).required_number())

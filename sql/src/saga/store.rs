@@ -14,14 +14,14 @@
 //! Values stand as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
 use crate::bind::ParamTypes;
-use crate::exec::{Answered, ExecContext, Piece, Plans, run_inner};
-use crate::session::SessionInfo;
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::exec::access::{Answered, ExecContext, run_inner};
+use crate::info::SessionInfo;
+use crate::parse::Piece;
+use crate::plan::Plans;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 use std::sync::Arc;
-
-/// Only the server makes schemas whose names begin so.
-pub(crate) const SCHEMA: &str = "pg_saga";
 
 const TABLES: [&str; 13] = [
     "CREATE TABLE pg_saga.definition (
@@ -94,10 +94,10 @@ const TABLES: [&str; 13] = [
 
 /// Makes the tables, unless the database has them.
 pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
-    if cx.txn.catalog().snapshot().schema(SCHEMA).is_some() {
+    if cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_some() {
         return Ok(());
     }
-    ddl::create_own_schema(SCHEMA, cx).await.map_err(|error| match error.code() {
+    ddl::create_own_schema(SAGA_SCHEMA, cx).await.map_err(|error| match error.code() {
         // Somebody else was faster: the statement begins again and finds them.
         SqlState::DUPLICATE_SCHEMA => SqlError::schema_changed(),
         _ => error,
@@ -110,7 +110,7 @@ pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
 }
 
 /// The session with the rights of the server itself: nobody else may touch the tables.
-pub(super) fn as_server(info: &SessionInfo) -> Arc<SessionInfo> {
+pub(crate) fn as_server(info: &SessionInfo) -> Arc<SessionInfo> {
     Arc::new(SessionInfo {
         role: Oid::BOOTSTRAP_ROLE,
         superuser: true,
@@ -188,6 +188,6 @@ impl Fields {
 fn damaged() -> SqlError {
     SqlError::new(
         SqlState::DATA_CORRUPTED,
-        format!("a row in schema {SCHEMA} is not as the server writes it"),
+        format!("a row in schema {SAGA_SCHEMA} is not as the server writes it"),
     )
 }

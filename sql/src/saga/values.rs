@@ -2,28 +2,28 @@
 
 use super::definition::{Column, Definition, Reference, Statement};
 use crate::catalog::CatalogSnapshot;
-use crate::pgcatalog::Names;
-use crate::session::SessionInfo;
+use crate::expr::CallContext;
+use crate::info::SessionInfo;
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde_json::{Map, Value};
 
 /// What a step gave, by column.
-pub(super) type Answer = Map<String, Value>;
+pub(crate) type Answer = Map<String, Value>;
 
-pub(super) struct Values<'a> {
-    names: Names<'a>,
+pub(crate) struct Values<'a> {
+    call: CallContext<'a>,
     format: OutputFormat,
 }
 
 impl<'a> Values<'a> {
-    pub(super) fn new(session: &'a SessionInfo, catalog: &'a CatalogSnapshot) -> Values<'a> {
-        Values { names: Names { catalog, session }, format: OutputFormat::default() }
+    pub(crate) fn new(session: &'a SessionInfo, catalog: &'a CatalogSnapshot) -> Values<'a> {
+        Values { call: CallContext::new(session, catalog), format: OutputFormat::default() }
     }
 
     fn io(&self) -> Io<'_> {
-        Io { fmt: &self.format, lookup: &self.names, now: None }
+        Io { fmt: &self.format, lookup: &self.call, now: None }
     }
 
     fn written(&self, ty: Oid, value: &Datum) -> Value {
@@ -50,8 +50,10 @@ impl<'a> Values<'a> {
         };
         let params = &definition.types.params;
         if fields.len() != params.len() {
-            let listed: Vec<String> =
-                params.iter().map(|(name, ty)| format!("{name} {}", self.names.type_shown(*ty))).collect();
+            let listed: Vec<String> = params
+                .iter()
+                .map(|(name, ty)| format!("{name} {}", self.call.names().type_shown(*ty)))
+                .collect();
             let message = format!(
                 "saga \"{}\" takes {} arguments, not {}",
                 definition.name,
@@ -70,7 +72,7 @@ impl<'a> Values<'a> {
     }
 
     /// The row that a step gave.
-    pub(super) fn answer(&self, columns: &[(String, Oid)], row: &[Datum]) -> Answer {
+    pub(crate) fn answer(&self, columns: &[(String, Oid)], row: &[Datum]) -> Answer {
         let mut answer = Answer::new();
         for ((name, ty), value) in columns.iter().zip(row) {
             // Of two columns of a name the first counts.
@@ -80,7 +82,7 @@ impl<'a> Values<'a> {
     }
 
     /// What a statement's parameters are. A step that may not have happened has given nothing but NULLs.
-    pub(super) fn params(
+    pub(crate) fn params(
         &self,
         statement: &Statement,
         columns: &[Vec<Column>],

@@ -1,11 +1,14 @@
 //! Transactions that the server runs for itself: no client, no statement of one, one piece of work from begin to commit.
 
 use super::lifecycle::{Session, SessionStart};
-use super::run::{self, ExecContext, SqlNode};
-use super::transaction::{Modes, Phase};
-use super::{SessionInfo, Sessions};
+use super::run;
+use crate::exec::access::ExecContext;
+use crate::info::SessionInfo;
+use crate::info::identity::Modes;
+use crate::node::SqlNode;
 use crate::parse::Isolation;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::shared::{Phase, Sessions};
+use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use std::sync::Arc;
 
 impl Session {
@@ -55,14 +58,13 @@ impl Session {
     /// What runs in the transaction.
     pub(crate) fn context<'s>(&'s mut self, info: &'s Arc<SessionInfo>) -> Result<ExecContext<'s>> {
         self.ensure_handle()?;
-        Ok(ExecContext {
-            node: &self.node,
-            txn: self.txn.handle.as_mut().expect("ensured above"),
+        Ok(dispatch::context(
+            &self.node,
+            self.txn.handle.as_mut().expect("ensured above"),
             info,
-            cancel: &self.entry.handle.cancel,
-            notices: &mut self.notices,
-            depth: 0,
-        })
+            &self.entry.handle.cancel,
+            &mut self.notices,
+        ))
     }
 
     /// Commits, unless the work has failed.

@@ -1,17 +1,15 @@
 //! The function call protocol: a client names a function by its OID, and gets one value. It runs as the query that calls
 //! it, with that query's rights and plan.
 
-use super::analysed::Known;
 use super::lifecycle::Session;
+use super::plan_cache::Known;
 use super::portals::{Formats, Portal};
-use super::run;
 use super::statements::Prepared;
-use crate::catalog::CatalogSnapshot;
-use crate::node::schema_name;
+use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::quote::quote_identifier;
 use crate::registry::{ProcKind, Registry};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::sync::Arc;
 
 /// What a call has to know of its function.
@@ -81,7 +79,7 @@ impl Session {
         if let Some(known) = self.known(&text, &signature.args) {
             return Ok(known);
         }
-        let statement = run::parse(&text)?.pop();
+        let statement = parse::parse(&text)?.pop();
         let prepared = Arc::new(self.analyse(statement, signature.args.clone())?);
         self.analysed.put(&text, signature.args.iter().copied(), Known::Prepared(prepared.clone()));
         Ok(prepared)

@@ -1,11 +1,12 @@
 //! SET CONSTRAINTS: when the constraints that it names are checked.
 
-use super::info::SessionInfo;
 use super::lifecycle::Session;
 use super::run;
 use super::utility::{Outcome, done};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::{Timing, check_waiting};
+use crate::exec::access::Timing;
+use crate::exec::write::check_waiting;
+use crate::info::SessionInfo;
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
 

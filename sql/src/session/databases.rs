@@ -1,6 +1,7 @@
 //! Databases that go, and those that are copied: nobody else may be in them.
 
 use super::lifecycle::Session;
+use crate::parse::alone::runs_alone;
 use crate::parse::definition::ObjectKind;
 use crate::parse::{Body, Definition, Statement};
 use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
@@ -16,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl Session {
     /// What some definitions ask for: no block around them, and nobody in a database that goes or is copied.
     pub(super) async fn check_alone(&mut self, statement: &Statement) -> Result<()> {
-        if let Some(what) = crate::ddl::runs_alone(statement) {
+        if let Some(what) = runs_alone(statement) {
             self.txn.prevent_block(what)?;
         }
         let Body::Definition(definition) = &statement.body else { return Ok(()) };

@@ -1,14 +1,13 @@
 //! The ends of a transaction: commit, rollback, and the statement that fails in it.
 
 use super::deferred::Deferred;
-use super::hub::{Notification, SessionHandle, Sessions};
 use super::lifecycle::Session;
 use super::portals::PortalState;
 use super::run;
-use super::transaction::Phase;
 use crate::Result;
-use crate::exec::check_waiting;
-use crate::saga::Sagas;
+use crate::exec::write::check_waiting;
+use crate::node::Sagas;
+use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use std::sync::Arc;
 
 /// LISTEN, NOTIFY and the like of a transaction: they belong to its commit.

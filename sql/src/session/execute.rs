@@ -1,19 +1,22 @@
 //! A statement becomes a portal, and a portal gives its rows.
 
-use super::analysed::Known;
 use super::deferred::Deferred;
-use super::effects::Effect;
-use super::info::PlanSettings;
 use super::lifecycle::{Session, Step};
+use super::plan_cache::Known;
 use super::portals::{Formats, Portal, PortalState};
-use super::run::{self, ExecContext, Notice};
-use super::settings::Source;
 use super::statements::Prepared;
-use super::transaction::Phase;
-use super::utility;
-use crate::exec::{self, MayEnd, Progress, RowSink};
+use super::{run, utility};
+use crate::dispatch::{self, Execution};
+use crate::error::Notice;
+use crate::exec::access::{ExecContext, MayEnd, Progress, RowSink};
+use crate::info::PlanSettings;
+use crate::info::effects::Effect;
+use crate::ir::OutputColumn;
+use crate::parse::alone::may_end;
 use crate::parse::{Body, SessionStatement, Statement};
-use crate::plan::{OutputColumn, PlanKind};
+use crate::plan::PlanKind;
+use crate::settings::Source;
+use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
@@ -185,15 +188,14 @@ impl Session {
             return None;
         }
         self.require_tables(plan);
-        let mut cx = ExecContext {
-            node: &self.node,
-            txn: self.txn.handle.as_mut()?,
-            info: &self.info,
-            cancel: &self.entry.handle.cancel,
-            notices: &mut self.notices,
-            depth: 0,
-        };
-        let progress = exec::run_now(plan, params, &mut cx, max_rows, sink)?;
+        let mut cx = dispatch::context(
+            &self.node,
+            self.txn.handle.as_mut()?,
+            &self.info,
+            &self.entry.handle.cancel,
+            &mut self.notices,
+        );
+        let progress = dispatch::run_now(plan, params, &mut cx, max_rows, sink)?;
         if progress.as_ref().is_err_and(SqlError::needs_new_plan) {
             return None;
         }
@@ -284,7 +286,7 @@ impl Session {
             let plan = prepared.runs()?;
             let ends = match &plan.kind {
                 PlanKind::Procedure(_) => alone,
-                PlanKind::Ddl(statement) => alone && crate::ddl::may_end(statement),
+                PlanKind::Ddl(statement) => alone && may_end(statement),
                 _ => false,
             };
             if let Some(handle) = &mut self.txn.handle {
@@ -298,7 +300,7 @@ impl Session {
                 Box::pin(self.finish_steps()).await?;
                 return Ok(Step::from(done));
             }
-            let mut execution = run::start(plan, params);
+            let mut execution = dispatch::start(plan, params);
             let error = match self.execute(&mut execution, max_rows, sink).await {
                 Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
                 Ok(progress) => {
@@ -323,7 +325,7 @@ impl Session {
     /// One call of an execution, stopped by a cancel even while it waits.
     pub(super) async fn execute(
         &mut self,
-        execution: &mut run::Execution,
+        execution: &mut Execution,
         max_rows: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Progress> {
@@ -331,14 +333,7 @@ impl Session {
         self.ensure_handle()?;
         let handle = self.txn.handle.as_mut().expect("ensured above");
         let session = &self.entry.handle;
-        let mut cx = ExecContext {
-            node: &self.node,
-            txn: handle,
-            info: &info,
-            cancel: &session.cancel,
-            notices: &mut self.notices,
-            depth: 0,
-        };
+        let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
         let progress = session.or_interrupt(pin!(run::run(execution, &mut cx, max_rows, sink))).await??;
         // A statement may have cancelled or terminated its own session.
         session.cancel.check()?;
@@ -375,14 +370,7 @@ impl Session {
         self.ensure_handle()?;
         let handle = self.txn.handle.as_mut().expect("ensured above");
         let session = &self.entry.handle;
-        let mut cx = ExecContext {
-            node: &self.node,
-            txn: handle,
-            info: &info,
-            cancel: &session.cancel,
-            notices: &mut self.notices,
-            depth: 0,
-        };
+        let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
         let done = session.or_interrupt(pin!(work(&mut cx))).await??;
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
         Ok(done)

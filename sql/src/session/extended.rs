@@ -1,10 +1,10 @@
 //! The extended query protocol: Parse, Bind, Execute, Close.
 
-use super::analysed::{Known, is_lasting};
 use super::lifecycle::Session;
+use super::plan_cache::{Known, is_lasting};
 use super::portals::{Formats, Portal, Portals};
 use super::statements::Prepared;
-use super::transaction::Phase;
+use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;

@@ -2,11 +2,10 @@
 
 use super::lifecycle::Session;
 use super::simple::is_alone;
-use super::transaction::Phase;
-use crate::exec::Steps;
-use crate::jobs;
+use crate::exec::access::Steps;
 use crate::plan::{Plan, PlanKind};
-use crate::{Result, SqlError};
+use crate::shared::Phase;
+use crate::{Result, SqlError, jobs};
 use std::pin::pin;
 
 impl Session {

@@ -1,22 +1,27 @@
 //! A session from its start: its state, the picture of it that statements get, the begin of commands
 //! and transactions.
 
-use super::SessionInfo;
-use super::analysed::Analysed;
-use super::hub::{SessionEntry, SessionHandle};
-use super::info::{Behalf, usable_schemas};
-use super::locks::SessionLocks;
+use super::plan_cache::Analysed;
 use super::portals::Portals;
 use super::role::Roles;
-use super::run::{self, Notice, SqlNode, TxnHandle};
-use super::settings::{Settings, Source};
+use super::run;
 use super::statements::Statements;
-use super::transaction::{Modes, Phase, SessionTxn};
+use super::transaction::SessionTxn;
+use crate::cancel::CancelReason;
 use crate::catalog::CatalogSnapshot;
+use crate::error::Notice;
+use crate::exec::access::TxnHandle;
+use crate::info::identity::Modes;
+use crate::info::locks::SessionLocks;
+use crate::info::{Behalf, SessionInfo, usable_schemas};
+use crate::node::SqlNode;
 use crate::privilege::member;
+use crate::settings::{Settings, Source};
+use crate::shared::hub::SessionEntry;
+use crate::shared::{Phase, SessionHandle};
+use crate::types::now;
 use crate::{Oid, Result};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Who connected to what.
 pub struct SessionStart {
@@ -103,12 +108,16 @@ impl Session {
             kept: Arc::default(),
             trigger_depth: Arc::default(),
             sessions: start.entry.sessions.clone(),
-            node: Some(start.node.clone()),
-            locks: SessionLocks::new(&start.node, start.entry.handle.pid),
+            node: Some(Arc::new(start.node.view())),
+            locks: SessionLocks::new(
+                start.node.db.clone(),
+                start.node.prepared.clone(),
+                start.entry.handle.pid,
+            ),
             settings: settings.picture(),
             saga: None,
         };
-        start.entry.handle.activity.lock().begin_session(&info);
+        info.introduce(&mut start.entry.handle.activity.lock());
         Session {
             node: start.node,
             entry: start.entry,
@@ -256,7 +265,7 @@ impl Session {
     pub fn begin_command(&mut self) {
         self.entry.handle.cancel.begin();
         if self.entry.handle.is_terminated() {
-            self.entry.handle.interrupt(run::CancelReason::Shutdown);
+            self.entry.handle.interrupt(CancelReason::Shutdown);
         }
         self.statement_start = now();
         if self.txn.phase == Phase::Idle {
@@ -335,12 +344,4 @@ impl Session {
         self.txn.has_queried = true;
         Ok(())
     }
-}
-
-/// Microseconds since 2000-01-01 UTC.
-#[expect(clippy::disallowed_methods, reason = "the one place where statements get their time")]
-pub(crate) fn now() -> i64 {
-    const EPOCH_2000_SECONDS: u64 = 946_684_800;
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_micros() as i64 - (EPOCH_2000_SECONDS * 1_000_000) as i64
 }

@@ -2,11 +2,13 @@
 //! gets its snapshot from elsewhere, and the definitions of that moment with it.
 
 use super::lifecycle::Session;
-use super::run::{self, TxnHandle};
-use super::transaction::{Modes, Phase};
+use super::run;
 use super::utility::{Outcome, done};
 use crate::catalog::CatalogSnapshot;
+use crate::exec::access::TxnHandle;
+use crate::info::identity::Modes;
 use crate::parse::{Isolation, Statement, TransactionModes};
+use crate::shared::Phase;
 use crate::types::Datum;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,11 +1,12 @@
 //! Portals: a statement with its parameters, on its way. Cursors of SQL's DECLARE are portals too.
 
 use super::cursor::Cursor;
-use super::kept::Kept;
-use super::run::Execution;
 use super::statements::Prepared;
+use crate::dispatch::Execution;
+use crate::info::kept::{Kept, KeptCursor};
+use crate::info::opened::no_cursor_error;
+use crate::ir::OutputColumn;
 use crate::parse::{Body, SessionStatement, TransactionModes};
-use crate::plan::OutputColumn;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 /// Portals one session may hold open.
 const MAX_PORTALS: usize = 10_000;
 
-/// Result formats as Bind gave them: none (all text), one for all, or one a column.
+/// Result formats as Bind gave them: none (all text), one for all, or one per column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Formats(pub SmallVec<[Format; 8]>);
 
@@ -184,7 +185,7 @@ impl Portals {
         if name.is_empty() {
             self.unnamed = Some(portal);
         } else {
-            self.shown.put_cursor(name, &portal);
+            self.shown.put_cursor(name, || shown(&portal));
             self.named.insert(name.into(), portal);
         }
     }
@@ -267,6 +268,11 @@ fn no_portal(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("portal \"{name}\" does not exist"))
 }
 
-pub(super) fn no_cursor_error(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
+/// For `pg_cursors`.
+fn shown(portal: &Portal) -> KeptCursor {
+    let (binary, scroll) = match &portal.state {
+        PortalState::Cursor(cursor) => (portal.formats.of(0) == Format::Binary, cursor.scroll),
+        _ => (false, false),
+    };
+    KeptCursor { text: portal.prepared.text(), hold: portal.hold, binary, scroll, since: portal.created }
 }

@@ -3,12 +3,13 @@
 //!
 //! Settings hold names, which may go to other roles later: `Roles` knows whom they meant when they were set.
 
-use super::info::SessionInfo;
 use super::lifecycle::Session;
-use super::run::{self, Notice};
-use super::settings::{Source, find};
+use super::run;
 use crate::catalog::CatalogSnapshot;
+use crate::error::Notice;
+use crate::info::role::{NONE, may_authorize, may_become};
 use crate::privilege::member;
+use crate::settings::{Source, find};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,58 +38,6 @@ pub(super) struct Acting {
     pub(super) session_name: Arc<str>,
     pub(super) role: Oid,
     pub(super) name: Arc<str>,
-}
-
-/// The value of `role` that stands for the session's own.
-pub(crate) const NONE: &str = "none";
-
-/// 42501 unless a role may become another one by SET ROLE; 22023 for a name without a role. The role's OID.
-pub(crate) fn may_become(catalog: &CatalogSnapshot, session: Oid, name: &str) -> Result<Oid> {
-    let role = role_named(catalog, name)?;
-    if member::is_member(catalog, session, role) {
-        return Ok(role);
-    }
-    Err(denied(format!("permission denied to set role \"{name}\"")))
-}
-
-/// 42501 unless who logged in may take on the identity of another role.
-pub(crate) fn may_authorize(catalog: &CatalogSnapshot, authenticated: Oid, name: &str) -> Result<Oid> {
-    let role = role_named(catalog, name)?;
-    if role == authenticated || member::is_superuser(catalog, authenticated) {
-        return Ok(role);
-    }
-    Err(denied(format!("permission denied to set session authorization \"{name}\"")))
-}
-
-/// What a function may say of the roles of its session: 42501 for one that it may not act as.
-pub(crate) fn check_identity(
-    session: &SessionInfo,
-    catalog: &CatalogSnapshot,
-    setting: &str,
-    value: &str,
-) -> Result<()> {
-    let setting = setting.to_ascii_lowercase();
-    if !matches!(&*setting, "role" | "session_authorization") {
-        return Ok(());
-    }
-    if let Some(place) = session.behalf.keeps_role() {
-        return Err(denied(format!("cannot set parameter \"{setting}\" within {place}")));
-    }
-    match &*setting {
-        "role" if value == NONE => Ok(()),
-        "role" => may_become(catalog, session.session_role, value).map(drop),
-        _ => may_authorize(catalog, session.authenticated, value).map(drop),
-    }
-}
-
-fn role_named(catalog: &CatalogSnapshot, name: &str) -> Result<Oid> {
-    catalog.role(name).map(|role| role.oid).ok_or_else(|| {
-        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("role \"{name}\" does not exist"))
-    })
-}
-
-fn denied(message: String) -> SqlError {
-    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
 }
 
 impl Session {

@@ -1,27 +1,18 @@
-//! The one door from the session to parser, planner and executor.
+//! Names, values and plans as a session reads them, and what the catalog says of a client that logs in.
 
-pub use crate::exec::{
-    CancelReason, CancelToken, ExecContext, Execution, Notice, Savepoint, TxnHandle, start,
-};
-pub use crate::node::SqlNode;
-pub use crate::parse::parse;
-pub use crate::plan::Plan;
-
-use super::lifecycle::now;
-use super::transaction::Modes;
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::{Progress, RowSink};
-use crate::expr::{EvalContext, compile};
-use crate::kernels::CallContext;
-use crate::oid::derived::{relation_of_row_array, relation_of_row_type};
+use crate::dispatch::Execution;
+use crate::exec::access::{ExecContext, Progress, RowSink, TxnHandle};
+use crate::expr::{CallContext, EvalContext, compile};
+use crate::info::SessionInfo;
+use crate::info::identity::Modes;
+use crate::ir::OutputColumn;
+use crate::node::SqlNode;
 use crate::parse::{Isolation, Statement};
-use crate::pgcatalog::Names;
-use crate::plan::{self, OutputColumn, PlanContext};
+use crate::plan::{self, Plan, PlanContext};
 use crate::privilege::Object;
-use crate::registry::Registry;
-use crate::session::SessionInfo;
-use crate::types::{self, Datum, Io, TypeRef};
+use crate::types::{self, Datum, TypeRef, now};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -86,17 +77,6 @@ pub fn snapshot(handle: &TxnHandle) -> &Arc<CatalogSnapshot> {
     handle.catalog().shared()
 }
 
-/// The type behind a type name, for PREPARE's parameter list.
-pub fn resolve_type(
-    catalog: &CatalogSnapshot,
-    info: &Arc<SessionInfo>,
-    ty: &sqlparser::ast::DataType,
-) -> Result<TypeRef> {
-    let mut params = ParamTypes::default();
-    let search_path = &info.search_path;
-    bind::resolve_type(&mut BindContext { catalog, search_path, session: info, params: &mut params }, ty)
-}
-
 /// The relation that a name means.
 pub fn relation(
     catalog: &CatalogSnapshot,
@@ -110,35 +90,22 @@ pub fn relation(
 
 /// A parameter's text form.
 pub fn input(ty: Oid, text: &str, info: &SessionInfo) -> Result<Datum> {
-    let names = Names { catalog: &info.catalog, session: info };
-    Io { fmt: &info.format, lookup: &names, now: Some(info.transaction_start) }.input(TypeRef::of(ty), text)
+    CallContext::new(info, &info.catalog).io().input(TypeRef::of(ty), text)
 }
 
 /// A parameter's binary form.
 pub fn receive(ty: Oid, bytes: &[u8], info: &SessionInfo) -> Result<Datum> {
-    let names = Names { catalog: &info.catalog, session: info };
-    Io { fmt: &info.format, lookup: &names, now: None }.recv(TypeRef::of(ty), bytes)
+    CallContext::new(info, &info.catalog).io().recv(TypeRef::of(ty), bytes)
 }
 
 /// Appends a value's text form.
 pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
-    let names = Names { catalog: &info.catalog, session: info };
-    Io { fmt: &info.format, lookup: &names, now: None }.output(ty, value, out);
+    CallContext::new(info, &info.catalog).io().output(ty, value, out);
 }
 
 /// Appends a value's binary form.
 pub fn send(ty: Oid, value: &Datum, out: &mut Vec<u8>) {
     types::send(ty, value, out);
-}
-
-/// The size of a type as RowDescription shows it: -1 for variable sizes, -2 for C strings.
-pub fn type_length(ty: Oid) -> i16 {
-    match Registry::get().type_by_oid(ty) {
-        Some(row) => row.len,
-        None if relation_of_row_type(ty).or(relation_of_row_array(ty)).is_some() => -1,
-        // An enum.
-        None => 4,
-    }
 }
 
 /// A type's name as SQL writes it.

@@ -1,15 +1,16 @@
 //! The simple query protocol: a text of statements, or one that was analysed before.
 
-use super::analysed::{Known, is_lasting};
 use super::lifecycle::Session;
+use super::plan_cache::{Known, is_lasting};
 use super::portals::{Formats, Portal};
-use super::run::{self, Notice};
+use super::run;
 use super::statements::Prepared;
-use super::transaction::Phase;
-use crate::parse::Statement;
+use crate::error::Notice;
 use crate::parse::escapes::with_marks;
 use crate::parse::fingerprint::{Fingerprint, Literal, fingerprint};
+use crate::parse::{self, Statement};
 use crate::plan::{PlanContext, has_failing_constant};
+use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -33,13 +34,13 @@ impl Session {
     /// The statements of a text, by the rules for strings that the session has set.
     pub(super) fn read(&mut self, text: &str) -> Result<Vec<Statement>> {
         if self.settings.live().conforming_strings || !text.contains('\\') {
-            return run::parse(text);
+            return parse::parse(text);
         }
         let (marked, warnings) = with_marks(text)?;
         if self.settings.show("escape_string_warning")? == "on" {
             self.notices.extend(warnings.into_iter().map(|error| Notice { severity: "WARNING", error }));
         }
-        run::parse(&marked)
+        parse::parse(&marked)
     }
 
     /// A portal for a text whose statement, or whose like with other literals, was analysed before.
@@ -81,7 +82,7 @@ impl Session {
     }
 
     fn prepare_alike(&mut self, found: &Fingerprint) -> Option<Arc<Prepared>> {
-        let mut statements = run::parse(&found.text).ok()?;
+        let mut statements = parse::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
         let prepared = self.analyse(Some(statement), types).ok()?;
@@ -125,7 +126,7 @@ impl Session {
         if error.code().class() != SqlState::DATA_EXCEPTION.class() {
             return false;
         }
-        let (Ok(mut statements), Ok(info)) = (run::parse(text), self.info()) else { return false };
+        let (Ok(mut statements), Ok(info)) = (parse::parse(text), self.info()) else { return false };
         match (statements.pop(), &self.txn.handle) {
             (Some(statement), Some(handle)) => {
                 let catalog = run::snapshot(handle).clone();

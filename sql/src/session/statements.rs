@@ -1,15 +1,16 @@
 //! Prepared statements: one name space for the protocol's Parse and SQL's PREPARE.
 
-use super::info::{PlanSettings, SessionInfo};
-use super::kept::Kept;
-use super::run::{self, Plan};
+use super::run;
 use crate::catalog::CatalogSnapshot;
+use crate::info::kept::{Kept, KeptStatement};
+use crate::info::{PlanSettings, SessionInfo};
+use crate::ir::OutputColumn;
 use crate::parse::Statement;
-use crate::plan::OutputColumn;
+use crate::plan::Plan;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Statements one session may keep; a client that leaks them gets 53400 before the node runs dry.
 const MAX_STATEMENTS: usize = 100_000;
@@ -94,7 +95,7 @@ impl Statements {
         if name.is_empty() {
             self.unnamed = Some(prepared);
         } else {
-            self.shown.put_statement(name, &prepared, now);
+            self.shown.put_statement(name, prepared.shown(now));
             self.named.insert(name.into(), prepared);
         }
     }
@@ -135,6 +136,23 @@ pub(super) fn no_statement(name: &str) -> SqlError {
 }
 
 impl Prepared {
+    pub(super) fn text(&self) -> Arc<str> {
+        self.statement.as_ref().map(|statement| statement.text.clone()).unwrap_or_default()
+    }
+
+    /// For `pg_prepared_statements`.
+    fn shown(&self, since: i64) -> KeptStatement {
+        let (uses, used_before) = (self.uses.clone(), self.uses.load(Ordering::Relaxed));
+        KeptStatement {
+            text: self.text(),
+            params: self.params.clone(),
+            from_sql: self.from_sql,
+            uses,
+            since,
+            used_before,
+        }
+    }
+
     /// A statement over an empty query string.
     pub fn empty(declared: Vec<Oid>) -> Prepared {
         Prepared {

@@ -3,16 +3,16 @@
 use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
-use super::transaction::Phase;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
-use crate::exec::lock::wait_for_tables;
-use crate::exec::{Progress, RowSink, Steps, lock_relation};
+use crate::exec::access::lock::wait_for_tables;
+use crate::exec::access::{Progress, RowSink, Steps, lock_relation};
 use crate::parse::{Isolation, LockTable};
 use crate::plan::Plan;
 use crate::privilege::Object;
 use crate::privilege::object::denied;
+use crate::shared::Phase;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use std::sync::Arc;
 use txn::{LockObject, TableMode, WaitPolicy};
 
@@ -59,7 +59,7 @@ impl Session {
             let handle = self.txn.handle.as_mut().expect("the query has begun");
             handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
             let start = handle.savepoint(&self.node);
-            let outcome = self.execute(&mut run::start(plan, Vec::new()), None, sink).await;
+            let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
             let again = !self.txn.modes.isolation.keeps_snapshot();
             let handle = self.txn.handle.as_mut().expect("the query has begun");
             match outcome {

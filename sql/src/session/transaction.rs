@@ -4,44 +4,12 @@
 //! This is the state alone: `lifecycle` moves the store's transaction along with it.
 
 use super::deferred::DeferredList;
-use super::run::{Savepoint, TxnHandle};
-use super::settings::Layers;
+use crate::exec::access::{Savepoint, TxnHandle};
+use crate::info::identity::Modes;
 use crate::parse::Isolation;
+use crate::settings::Layers;
+use crate::shared::Phase;
 use crate::{Result, SqlError, SqlState};
-
-/// Where a session stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Phase {
-    /// No transaction.
-    Idle,
-    /// A statement's own transaction, or one over a simple batch or a pipeline up to Sync.
-    Implicit,
-    /// Between BEGIN and COMMIT.
-    Block,
-    /// A block in which a statement failed.
-    Failed,
-}
-
-/// `SET TRANSACTION`'s modes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Modes {
-    pub isolation: Isolation,
-    pub read_only: bool,
-    pub deferrable: bool,
-}
-
-impl Modes {
-    /// The value of a setting that is state of the transaction; `None` for any other.
-    pub fn setting(&self, name: &str) -> Option<&'static str> {
-        let on_off = |on| if on { "on" } else { "off" };
-        match name {
-            "transaction_isolation" => Some(self.isolation.name()),
-            "transaction_read_only" => Some(on_off(self.read_only)),
-            "transaction_deferrable" => Some(on_off(self.deferrable)),
-            _ => None,
-        }
-    }
-}
 
 /// A named savepoint and what returns with it.
 pub struct NamedSavepoint {

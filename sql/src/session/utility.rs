@@ -7,24 +7,24 @@
 mod analyze;
 mod block;
 mod fetch;
-pub(crate) mod notify;
+mod notify;
 mod prepared;
-pub(crate) mod setting;
+mod setting;
 mod two_phase;
 
 use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::portals::PortalState;
-use super::run::{self, Notice};
-use super::settings;
+use super::run;
 use super::statements::Prepared;
-use crate::node::Ending;
+use crate::error::Notice;
+use crate::ir::OutputColumn;
 use crate::parse::{Body, Discard, Right, SessionStatement, Statement};
-use crate::plan::OutputColumn;
 use crate::privilege::Object;
 use crate::privilege::member::{CHECKPOINT, has_rights_of};
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::Ending;
+use crate::{Oid, Result, SqlError, SqlState, settings};
 use std::sync::Arc;
 
 /// What a session's statement leads to.

@@ -26,7 +26,7 @@ const GUESSED_ROW: f64 = 60.0;
 /// By table and database.
 type Tables = FxHashMap<(Oid, Oid), Arc<TableStatistics>>;
 
-/// The statistics of all tables, in memory. One a node.
+/// The statistics of all tables, in memory. One per node.
 #[derive(Default)]
 pub struct StatisticsStore {
     tables: ArcSwap<Tables>,

@@ -4,11 +4,9 @@ use super::current::UserTypes;
 use super::index::IndexCodec;
 use super::nested;
 use super::successor::Successor;
-use super::value::{
-    any_from_key, from_key, from_row, has_nested_key, key_kind_of, key_round_trips, phys_kind, push_key,
-    set_row,
-};
-use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor};
+use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
+use crate::catalog::keys::key_kind_of;
+use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
 use crate::types::{self, Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -72,7 +70,7 @@ impl<'c> RowEncoder<'c> {
 }
 
 /// Everything needed to read and write the rows of one table version, and the entries of its
-/// indexes. Rows of values have one slot a column number, dropped columns included.
+/// indexes. Rows of values have one slot per column number, dropped columns included.
 #[derive(Debug)]
 pub struct TableCodec {
     pub table: TableDescriptor,
@@ -90,6 +88,14 @@ pub struct TableCodec {
 }
 
 impl TableCodec {
+    /// The codec of a table, compiled once per snapshot.
+    pub fn of(catalog: &CatalogSnapshot, table: Oid) -> Result<Arc<TableCodec>> {
+        catalog.compiled.get_or_make(table, || {
+            let missing = || SqlError::internal("codec of a table that is not there");
+            TableCodec::new(catalog.table(table).ok_or_else(missing)?, catalog)
+        })
+    }
+
     /// Compiles a descriptor. Fails on a key column of a type without key form.
     pub fn new(table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<Arc<TableCodec>> {
         let types: Vec<TypeRef> = table.columns.iter().map(|c| catalog.base_type(c.ty)).collect();
@@ -356,14 +362,6 @@ impl TableCodec {
             )
         })
     }
-}
-
-/// A table's rows and index entries together.
-pub(crate) fn storage_of(table: &TableDescriptor) -> Span {
-    let mut lo = table_prefix(table.storage_id, 0);
-    // It ends with the index number 0, one byte.
-    lo.pop();
-    prefix_span(&lo)
 }
 
 /// The layout that a table's rows need: every live column but the key columns that the key gives back.

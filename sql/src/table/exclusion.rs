@@ -5,9 +5,9 @@
 //! during WITH &&)`: by room, and in each by the begin of `during`. What has no order is compared row by row.
 
 use super::index::IndexExpr;
-use super::value::{key_kind, plain_kind_of};
 use crate::bind::bind_operator;
-use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::catalog::keys::plain_kind_of;
+use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor, key_kind};
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::quote::quote_identifier;
 use crate::registry::Registry;

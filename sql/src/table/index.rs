@@ -3,8 +3,9 @@
 use super::codec::{no_key_form, position};
 use super::exclusion::{self, Exclusion};
 use super::successor::{Part, Successor};
-use super::value::{key_kind_of, push_key};
+use super::value::push_key;
 use crate::bind::bind_stored_expr;
+use crate::catalog::keys::{entries_prefix, key_kind_of};
 use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::Expr;
@@ -13,9 +14,7 @@ use crate::words::Deferral;
 use crate::{Oid, Result};
 use std::sync::Arc;
 use storage::engine::Span;
-use storage::key::{
-    ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, Nulls, SortOrder, prefix_span, table_prefix,
-};
+use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, Nulls, SortOrder, prefix_span};
 
 /// What follows the columns of an entry of a deferrable unique key: the key is the row's own, or a row beside others.
 const OWN: u8 = 0;
@@ -119,7 +118,7 @@ impl IndexCodec {
             parts: parts.collect::<Result<_>>()?,
             predicate: predicate.map(|text| IndexExpr::new(text, condition, table, catalog)).transpose()?,
             nulls_not_distinct: index.nulls_not_distinct,
-            prefix: table_prefix(table.storage_id, index.number),
+            prefix: entries_prefix(table, index),
             next: None,
         })
     }

@@ -18,8 +18,9 @@
 //! ends itself. As a column of a key the whole is `KeyKind::Bytes`. A row type may get attributes: a row without
 //! them has the key of one where they are null.
 
-use super::value::{any_from_key, key_kind_of, push_key};
+use super::value::{any_from_key, push_key};
 use crate::catalog::CatalogSnapshot;
+use crate::catalog::keys::{element_of, key_kind_of};
 use crate::registry::Registry;
 use crate::types::json::Json;
 use crate::types::text::{char_byte, char_recv};
@@ -295,15 +296,6 @@ impl Reader<'_> {
             KeyDatum::Text(text) => Ok(text.into_owned()),
             _ => Err(malformed()),
         }
-    }
-}
-
-/// The type of an array's elements, as declared.
-pub(super) fn element_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<Oid> {
-    let registry = Registry::get();
-    match registry.type_by_oid(ty) {
-        Some(row) => (row.elem != Oid::NONE && row.category == 'A').then_some(row.elem),
-        None => catalog.user_array_element(ty),
     }
 }
 

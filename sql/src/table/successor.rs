@@ -7,8 +7,8 @@
 
 use super::codec::{TableCodec, position};
 use super::index::{Entry, IndexCodec, IndexExpr, IndexSource};
+use super::violation::{check_violated, contains_nulls};
 use crate::catalog::{CatalogSnapshot, IndexState, SuccessorDescriptor, TableDescriptor};
-use crate::ddl::{check_violated, contains_nulls};
 use crate::expr::{Compiled, EvalContext};
 use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;

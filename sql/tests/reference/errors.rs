@@ -10,7 +10,7 @@ fn the_page_of_errors_is_up_to_date() {
         all.iter().map(|(name, state)| format!("| `{}` | `{}` |\n", state.code(), name.to_lowercase()));
     let head = "# SQLSTATEs
 
-Made from `sql/src/sqlstate.rs` by a test. The codes are PostgreSQL 15's. After `40001` and `40P01` run the transaction again
+Made from `sql/types/src/sqlstate.rs` by a test. The codes are PostgreSQL 15's. After `40001` and `40P01` run the transaction again
 ([isolation](isolation.md)); `0A000` points to [limits](limits.md).
 
 | Code | Condition |

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
 
-use sql::kernels::{aggregate, hypothetical, scalar, set::set_returning};
+use sql::expr;
+use sql::kernels::{aggregate, hypothetical};
 use sql::registry::table::catalog;
 use sql::registry::{OperatorKind, OperatorRow, ProcKind, ProcRow, Registry, TypeKind};
 use sql::types::format::OutputFormat;
@@ -107,7 +108,7 @@ fn is_built(row: &ProcRow) -> bool {
         ProcKind::Window => true,
         ProcKind::Function | ProcKind::Procedure => {
             let by_executor = row.oid.runs_statements() && !OF_FILES.contains(&row.oid);
-            scalar(row.oid).is_some() || set_returning(row.oid).is_some() || by_executor
+            expr::is_built(row.oid) || by_executor
         }
     }
 }
@@ -142,7 +143,7 @@ fn signature(row: &ProcRow) -> String {
 
 fn operators(registry: &Registry) -> Vec<String> {
     let mut by_name: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for row in registry.operators().iter().filter(|row| is_builtin(row) && scalar(row.function).is_some()) {
+    for row in registry.operators().iter().filter(|row| is_builtin(row) && expr::is_built(row.function)) {
         by_name.entry(row.name).or_default().push(usage(row));
     }
     by_name.into_values().map(|forms| format!("- {}", listed(forms, "  "))).collect()

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use sql::session::settings::{Context, Definition, Kind, definitions};
+use sql::settings::{Context, Definition, Kind, definitions};
 
 use super::{check, listed};
 

@@ -1,4 +1,4 @@
-//! The engine on RocksDB: one database a node for all ranges, no write-ahead log of its own.
+//! The engine on RocksDB: one database per node for all ranges, no write-ahead log of its own.
 //!
 //! - `store` opens the database: column families `data`, `intent` and `meta` (apply states); it owns
 //!   the FORMAT file and turns RocksDB's errors into ours. `options` sizes it.

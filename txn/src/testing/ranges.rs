@@ -98,7 +98,7 @@ fn parts_are_seen_together_and_readers_wait_for_the_last_one() {
     node.hold(true);
     let mut commit = Box::pin(write(&db, "new"));
     assert!((&mut commit).now_or_never().is_none());
-    assert_eq!(node.held(), 3, "one part a range, all at once");
+    assert_eq!(node.held(), 3, "one part per range, all at once");
     let before = db.snapshot_ts();
     node.apply_next();
     let now = db.snapshot_ts();

@@ -1,4 +1,4 @@
-//! Golden scripts: sessions side by side, one command a line, the answer behind `=>`.
+//! Golden scripts: sessions side by side, one command per line, the answer behind `=>`.
 //!
 //! `tests/golden/*.txt`. A line is `session command arguments`; a command that waits answers `waits`
 //! and its answer appears behind the line that ended the wait. Run with `UPDATE_GOLDEN=1` to write the

@@ -11,7 +11,7 @@ pub struct Trigger {
     pub name: String,
     pub function: Oid,
     pub timing: TriggerTiming,
-    /// `false`: once a statement.
+    /// `false`: once per statement.
     pub each_row: bool,
     pub events: Vec<TriggerEvent>,
     /// `UPDATE OF`: column numbers; empty: any column.

@@ -1,10 +1,11 @@
 //! What DROP says of objects and their dependents.
 
 use super::{Bond, Dependent, Object, column_type, through_array};
+use crate::bind::{Names, function_shown};
 use crate::catalog::Descriptor;
-use crate::exec::ExecContext;
+use crate::exec::access::ExecContext;
 use crate::oid::derived;
-use crate::pgcatalog::{Names, class_shown, function_shown};
+use crate::pgcatalog::class_shown;
 use crate::quote::quote_identifier;
 use crate::{Oid, SqlError, SqlState};
 use std::collections::HashSet;

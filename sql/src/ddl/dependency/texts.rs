@@ -3,11 +3,10 @@
 use super::{Bond, Object, stored_queries, tables};
 use crate::Oid;
 use crate::bind::{bind_policy, bind_stored_expr, bind_trigger_condition, binds_stored};
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, TypeDefinition};
-use crate::expr::domain_row;
+use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, TypeDefinition, domain_row};
+use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::oid::derived;
-use crate::session::SessionInfo;
 use crate::types::TypeRef;
 
 /// What keeps a query or an expression that means nothing without an extension.

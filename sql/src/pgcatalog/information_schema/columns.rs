@@ -1,12 +1,12 @@
 //! `information_schema.columns`.
 
 use super::{all_tables, database, own_views, sees, sees_column};
-use crate::catalog::{Column, Identity, TableDescriptor};
-use crate::pgcatalog::definition::virtual_tables;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, optional, yes};
+use crate::catalog::{Column, Identity, TableDescriptor, virtual_tables};
 use crate::pgcatalog::expression::{self, Kind, Style};
-use crate::pgcatalog::relation::is_secret;
-use crate::pgcatalog::value::{name, optional, yes};
-use crate::pgcatalog::{CatalogCx, Row, types};
+use crate::pgcatalog::{CatalogCx, types};
+use crate::privilege::builtin::is_secret;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup, TypeRef, format_type};
 use crate::words::ObjectKind;
@@ -51,7 +51,7 @@ fn number(value: Option<i32>) -> Datum {
 }
 
 /// Length in characters and in bytes.
-pub(in crate::pgcatalog) fn lengths(ty: TypeRef) -> (Option<i32>, Option<i32>) {
+pub(crate) fn lengths(ty: TypeRef) -> (Option<i32>, Option<i32>) {
     match ty.oid {
         Oid::VARCHAR | Oid::BPCHAR if ty.typmod > 0 => {
             let characters = ty.typmod - 4;
@@ -64,7 +64,7 @@ pub(in crate::pgcatalog) fn lengths(ty: TypeRef) -> (Option<i32>, Option<i32>) {
 }
 
 /// Precision, its radix, and scale.
-pub(in crate::pgcatalog) fn numeric(ty: TypeRef) -> (Option<i32>, Option<i32>, Option<i32>) {
+pub(crate) fn numeric(ty: TypeRef) -> (Option<i32>, Option<i32>, Option<i32>) {
     match ty.oid {
         Oid::NUMERIC if ty.typmod > 0 => {
             let (precision, scale) = crate::types::typmod::numeric_parts(ty.typmod);
@@ -77,7 +77,7 @@ pub(in crate::pgcatalog) fn numeric(ty: TypeRef) -> (Option<i32>, Option<i32>, O
     }
 }
 
-pub(in crate::pgcatalog) fn datetime(ty: TypeRef) -> Option<i32> {
+pub(crate) fn datetime(ty: TypeRef) -> Option<i32> {
     match ty.oid {
         Oid::DATE => Some(0),
         Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ if ty.typmod >= 0 => Some(ty.typmod),
@@ -88,7 +88,7 @@ pub(in crate::pgcatalog) fn datetime(ty: TypeRef) -> Option<i32> {
 }
 
 /// `YEAR TO MONTH` of an interval declared with fields.
-pub(in crate::pgcatalog) fn interval_fields(ty: TypeRef) -> Option<String> {
+pub(crate) fn interval_fields(ty: TypeRef) -> Option<String> {
     let shown = (ty.oid == Oid::INTERVAL && ty.typmod >= 0).then(|| format_type(ty.oid, ty.typmod))?;
     let fields = shown.strip_prefix("interval ")?.split('(').next()?.trim().to_uppercase();
     (!fields.is_empty()).then_some(fields)

@@ -1,11 +1,12 @@
 //! The views of constraints.
 
 use super::{all_tables, database, owns, sees_constraints};
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
+use crate::pgcatalog::CatalogCx;
 use crate::pgcatalog::deparse::{self, Constraint};
 use crate::pgcatalog::expression::{self, Kind, Style};
-use crate::pgcatalog::value::{name, optional, yes};
-use crate::pgcatalog::{CatalogCx, Row};
 use crate::types::Datum;
 use crate::words::Deferral;
 use crate::{Oid, Result};
@@ -102,7 +103,7 @@ pub(in crate::pgcatalog) fn key_column_usage(cx: &CatalogCx<'_>) -> Result<Vec<R
     Ok(rows)
 }
 
-/// One row a column that a constraint relies on: its own for keys and checks, the referenced ones for
+/// One row per column that a constraint relies on: its own for keys and checks, the referenced ones for
 /// a foreign key. Only owned tables show.
 pub(in crate::pgcatalog) fn constraint_column_usage(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = Vec::new();

@@ -1,12 +1,12 @@
 //! The views of privileges: one row for each privilege that a role, or everybody, has on an object.
 
 use super::{all_tables, database, own_views};
-use crate::catalog::{AclItem, Column};
-use crate::pgcatalog::definition::{VirtualTable, virtual_tables};
-use crate::pgcatalog::relation::builtin_acl;
-use crate::pgcatalog::value::{name, named, optional, yes};
-use crate::pgcatalog::{CatalogCx, Row, builtin, sequence};
+use crate::catalog::builtin::value::{name, named, optional, yes};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{AclItem, Column, VirtualTable, virtual_tables};
+use crate::pgcatalog::{CatalogCx, sequence};
 use crate::privilege::acl::default_list;
+use crate::privilege::builtin_acl;
 use crate::privilege::member::{has_rights_of, is_member};
 use crate::types::Datum;
 use crate::words::{ObjectKind, Privileges};

@@ -1,10 +1,11 @@
 //! `routines` and `parameters`: functions. `element_types`: what arrays hold.
 
 use super::{all_tables, database};
-use crate::catalog::{FunctionArg, FunctionDescriptor};
-use crate::pgcatalog::definition::{VirtualTable, virtual_tables};
-use crate::pgcatalog::value::{name, named, optional, yes};
-use crate::pgcatalog::{CatalogCx, Names, Row, routine, types};
+use crate::bind::Names;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, named, optional, yes};
+use crate::catalog::{FunctionArg, FunctionDescriptor, VirtualTable, virtual_tables};
+use crate::pgcatalog::{CatalogCx, routine, types};
 use crate::registry::{ProcKind, ProcRow, Registry, TypeRow, Volatility};
 use crate::types::{Datum, TypeLookup, TypeRef, format_type_be};
 use crate::{Oid, Result};

@@ -3,10 +3,12 @@
 use super::columns::described;
 use super::{all_tables, database, own_views, owns};
 use crate::Result;
-use crate::catalog::{Column, CompositeDescriptor, Descriptor, Domain, TypeDefinition, TypeDescriptor};
-use crate::pgcatalog::definition::VirtualTable;
-use crate::pgcatalog::value::{name, named, optional, yes};
-use crate::pgcatalog::{CatalogCx, Row, expression, types};
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{name, named, optional, yes};
+use crate::catalog::{
+    Column, CompositeDescriptor, Descriptor, Domain, TypeDefinition, TypeDescriptor, VirtualTable,
+};
+use crate::pgcatalog::{CatalogCx, expression, types};
 use crate::types::Datum;
 
 fn all_domains<'a>(cx: &CatalogCx<'a>) -> Vec<(&'a TypeDescriptor, &'a Domain)> {

@@ -8,24 +8,24 @@ use crate::bind::system_column_type;
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, Cte, CteBody, Expr, ExprKind, FromItem, GivenSlot, JoinKind, Modify, ModifyKind, Query,
-    ROW_KEY, RangeColumn, RangeEntry, RangeIndex, RangeKind, TABLE_OID, Target, XMAX, XMIN, rewrite,
+    ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, GivenSlot,
+    JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMAX, XMIN, rewrite,
 };
-use crate::plan::RelationalPlan;
+use crate::plan::BatchPlan;
 use crate::plan::select::is_scalar;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 
-const TARGET: RangeIndex = RangeIndex(0);
+const TARGET: FromIndex = FromIndex(0);
 
 /// Finds the rows of an UPDATE, DELETE or MERGE.
 #[derive(Debug)]
 pub struct TargetQuery {
     /// Its columns: the row's key, the table's live columns, then columns of elsewhere.
-    pub rows: RelationalPlan,
+    pub rows: BatchPlan,
     /// The same over the target's row that is handed over, its key left out: asked again for a row that
     /// changed after the snapshot.
-    pub recheck: RelationalPlan,
+    pub recheck: BatchPlan,
     /// System columns that stand behind the live ones in the row that is handed over.
     pub system: Vec<i16>,
     /// How many columns of elsewhere there are.
@@ -38,7 +38,7 @@ pub enum RowExprs {
     Compiled(Vec<Compiled>),
     /// By a query over the rows handed over, for subqueries. `columns`: their positions in the row.
     Query {
-        plan: Box<RelationalPlan>,
+        plan: Box<BatchPlan>,
         columns: Vec<usize>,
     },
 }
@@ -49,8 +49,8 @@ pub(crate) struct Around<'a>(pub(crate) Option<&'a [Cte]>);
 
 impl Around<'_> {
     /// The query as one that the WITH clauses' names reach into.
-    fn plan(self, query: Query) -> RelationalPlan {
-        RelationalPlan::new(match self.0 {
+    fn plan(self, query: Query) -> BatchPlan {
+        BatchPlan::new(match self.0 {
             Some(ctes) => query.under(ctes.to_vec()),
             None => query,
         })
@@ -69,7 +69,7 @@ impl Around<'_> {
     }
 
     /// The values of `exprs` as one row.
-    pub(super) fn values(self, own: &[Cte], exprs: Vec<Expr>) -> RelationalPlan {
+    pub(super) fn values(self, own: &[Cte], exprs: Vec<Expr>) -> BatchPlan {
         let targets = exprs.into_iter().map(Target::of).collect();
         self.plan(Query { ctes: own.to_vec(), targets, ..Query::default() })
     }
@@ -77,14 +77,14 @@ impl Around<'_> {
 
 /// A WITH query whose rows are handed over.
 pub(crate) fn given(cte: &Cte, index: u32) -> Cte {
-    let columns: Vec<RangeColumn> = (1..)
+    let columns: Vec<FromColumn> = (1..)
         .zip(&cte.columns)
-        .map(|(number, (name, ty))| RangeColumn { name: name.clone(), ty: *ty, number })
+        .map(|(number, (name, ty))| FromColumn { name: name.clone(), ty: *ty, number })
         .collect();
     let query = Query {
         targets: columns.iter().map(|c| Target::of(target_column(c.number, c.ty))).collect(),
-        ranges: vec![RangeEntry {
-            kind: RangeKind::Given(GivenSlot::With(index)),
+        ranges: vec![FromEntry {
+            kind: FromKind::Given(GivenSlot::With(index)),
             alias: cte.name.clone(),
             columns,
         }],
@@ -209,12 +209,12 @@ pub(super) fn target_query(modify: &Modify, elsewhere: Elsewhere, around: Around
     let columns = std::iter::once(key).chain(own).chain(elsewhere.columns);
     query.targets = columns.map(Target::of).collect();
     let mut recheck = query.clone();
-    recheck.ranges[0].kind = RangeKind::Given(GivenSlot::Target);
+    recheck.ranges[0].kind = FromKind::Given(GivenSlot::Target);
     recheck.targets[0].expr = Expr::constant(Datum::Null, TypeRef::of(Oid::BYTEA));
     let system = system_columns(&mut recheck);
     let given = system.iter().filter_map(|number| {
         let ty = system_column_type(*number)?;
-        Some(RangeColumn { name: String::new(), ty, number: *number })
+        Some(FromColumn { name: String::new(), ty, number: *number })
     });
     recheck.ranges[0].columns.extend(given.collect::<Vec<_>>());
     // MERGE looks for a match of the row, not for rows without one.
@@ -239,13 +239,13 @@ pub(super) fn row_exprs(
     let mut columns = modify.query.ranges[0].columns.clone();
     for (i, expr) in elsewhere.iter().enumerate() {
         let number = (width + i + 1) as i16;
-        columns.push(RangeColumn { name: String::new(), ty: expr.ty, number });
+        columns.push(FromColumn { name: String::new(), ty: expr.ty, number });
     }
     let positions = columns.iter().map(|c| c.number as usize - 1).collect();
     let query = Query {
         ctes: modify.query.ctes.clone(),
-        ranges: vec![RangeEntry {
-            kind: RangeKind::Given(GivenSlot::Target),
+        ranges: vec![FromEntry {
+            kind: FromKind::Given(GivenSlot::Target),
             alias: modify.query.ranges[0].alias.clone(),
             columns,
         }],

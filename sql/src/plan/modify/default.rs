@@ -2,11 +2,12 @@
 
 use super::{ColumnSource, RowCompiler, nothing};
 use crate::bind::{self, ParamTypes};
-use crate::catalog::Column;
+use crate::catalog::{Column, NEXTVAL};
 use crate::expr::{Compiled, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::plan::{PlanContext, sequence_calls};
 use crate::privilege::need::require_sequence;
+use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};
@@ -14,7 +15,7 @@ use crate::{Oid, Result, SqlError};
 /// Where the value of a column comes from that no statement gives: its default, or its expression over
 /// the row. By position.
 pub(crate) fn source_of_column(cx: &PlanContext, table: Oid, column: usize) -> Result<ColumnSource> {
-    let codec = cx.catalog.codec(table)?;
+    let codec = TableCodec::of(&cx.catalog, table)?;
     let modify = nothing(cx, table)?;
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
     let column = &codec.table.columns[column];
@@ -26,7 +27,7 @@ pub(crate) fn source_of_column(cx: &PlanContext, table: Oid, column: usize) -> R
 
 /// The default of a column by its position.
 pub(crate) fn default_of(cx: &PlanContext, table: Oid, column: usize) -> Result<Compiled> {
-    let codec = cx.catalog.codec(table)?;
+    let codec = TableCodec::of(&cx.catalog, table)?;
     let modify = nothing(cx, table)?;
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
     compiler.default_expr(&codec.table.columns[column])
@@ -107,7 +108,7 @@ pub(super) fn constant_null(ty: TypeRef) -> Result<Compiled> {
 fn nextval_of(expr: &Expr) -> Option<Oid> {
     match &expr.kind {
         ExprKind::Cast { arg, .. } => nextval_of(arg),
-        ExprKind::Call { function, args, .. } if *function == crate::kernels::NEXTVAL => match &args[..] {
+        ExprKind::Call { function, args, .. } if *function == NEXTVAL => match &args[..] {
             [argument] => regclass_of(argument),
             _ => None,
         },

@@ -6,9 +6,9 @@ use super::by_query::is_plain;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Modify, ModifyKind, Query, SubqueryKind, Target, rewrite};
 use crate::plan::conjuncts_of;
+use crate::plan::key_subquery::{in_list, key_subquery};
 use crate::plan::nested::parameter;
 use crate::plan::select::{SelectPlan, plan_select};
-use crate::relational::{in_list, key_subquery};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 

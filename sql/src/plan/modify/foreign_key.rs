@@ -33,7 +33,8 @@ pub(super) fn referenced_by(
 ) -> Result<Vec<Arc<ForeignKeyPlan>>> {
     let mut plans: Vec<Arc<ForeignKeyPlan>> = vec![];
     for child in catalog.referencing(table.oid) {
-        let child_codec = if child.oid == table.oid { codec.clone() } else { catalog.codec(child.oid)? };
+        let child_codec =
+            if child.oid == table.oid { codec.clone() } else { TableCodec::of(catalog, child.oid)? };
         let leads_here = |key: &&ForeignKey| key.referenced_table == table.oid && !key.unfollowed;
         for key in child.foreign_keys.iter().filter(leads_here) {
             plans.push(foreign_key(key, child, &child_codec, catalog)?);
@@ -57,7 +58,11 @@ fn foreign_key(
         key: key.clone(),
         child: child_codec.clone(),
         child_columns: positions(&key.columns),
-        parent: if parent.oid == child.oid { child_codec.clone() } else { catalog.codec(parent.oid)? },
+        parent: if parent.oid == child.oid {
+            child_codec.clone()
+        } else {
+            TableCodec::of(catalog, parent.oid)?
+        },
         parent_columns: positions(&key.referenced_columns),
     }))
 }

@@ -4,7 +4,7 @@
 
 use crate::bind::conjuncts_of;
 use crate::ir::{
-    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromItem, Modify, ModifyKind, Query, RangeIndex, RangeKind,
+    ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Modify, ModifyKind, Query,
     RowCompareOp, Subquery, SubqueryId, SubqueryKind, Target, rewrite,
 };
 use crate::plan::nested::all_of;
@@ -13,8 +13,8 @@ use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 
-const TARGET: RangeIndex = RangeIndex(0);
-const NAMES: RangeIndex = RangeIndex(1);
+const TARGET: FromIndex = FromIndex(0);
+const NAMES: FromIndex = FromIndex(1);
 
 /// Types of which equal values are the same value.
 const PLAIN: [Oid; 7] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::OID, Oid::UUID, Oid::TEXT, Oid::VARCHAR];
@@ -57,8 +57,8 @@ pub(super) fn as_list(modify: &Modify) -> Result<Option<Modify>> {
 fn names_of(modify: &Modify) -> Option<&Query> {
     let [_, entry] = &modify.query.ranges[..] else { return None };
     let query: &Query = match (&entry.kind, &modify.query.ctes[..]) {
-        (RangeKind::Subquery { query, lateral: false }, []) => query,
-        (RangeKind::Cte { levels_up: 0, index: 0 }, [cte]) if !cte.recursive => match &cte.body {
+        (FromKind::Subquery { query, lateral: false }, []) => query,
+        (FromKind::Cte { levels_up: 0, index: 0 }, [cte]) if !cte.recursive => match &cte.body {
             CteBody::Query(query) => query,
             CteBody::Modify(_) => return None,
         },
@@ -66,8 +66,7 @@ fn names_of(modify: &Modify) -> Option<&Query> {
     };
     let mut readers = 0;
     modify.for_each_query(0, &mut |query, depth| {
-        let reads =
-            |kind: &RangeKind| matches!(kind, RangeKind::Cte { levels_up, .. } if *levels_up == depth);
+        let reads = |kind: &FromKind| matches!(kind, FromKind::Cte { levels_up, .. } if *levels_up == depth);
         readers += query.ranges.iter().filter(|entry| reads(&entry.kind)).count();
     });
     // Without its other columns the query must have the same rows.

@@ -5,9 +5,10 @@ use super::TriggerPlan;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
-use crate::ir::{Query, RangeIndex};
+use crate::ir::{FromIndex, Query};
+use crate::plan::RoutineBody;
 use crate::plan::table_read::slot_of;
-use crate::{Oid, Result, SqlError, bind, parse, plpgsql};
+use crate::{Oid, Result, SqlError, bind, parse};
 use std::sync::Arc;
 
 /// Those that run in the session, by name.
@@ -23,7 +24,7 @@ pub(crate) fn plans(
         let function = function.ok_or_else(|| SqlError::internal("trigger without its function"))?;
         let condition = trigger.condition.as_ref();
         let condition = condition.map(|text| stored_condition(catalog, table, text)).transpose()?;
-        let body = plpgsql::parse(&function.body)?;
+        let body = RoutineBody::new(crate::parse::plpgsql::parse(&function.body)?);
         Ok(Arc::new(TriggerPlan { trigger: trigger.clone(), body, condition }))
     };
     triggers.into_iter().map(plan).collect()
@@ -34,7 +35,7 @@ pub(crate) fn condition(table: &TableDescriptor, mut query: Query) -> Result<Com
     expand_ranges(&mut query)?;
     let width = table.columns.len();
     let only = query.targets.first().ok_or_else(|| SqlError::internal("a condition went away"))?;
-    let slot = |range, column| slot_of(column, RangeIndex(range), width);
+    let slot = |range, column| slot_of(column, FromIndex(range), width);
     compile(&only.expr, &|column| slot(0, column).or_else(|| slot(1, column).map(|slot| slot + width)))
 }
 

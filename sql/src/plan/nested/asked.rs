@@ -4,11 +4,10 @@ use super::order::parameter;
 use super::{NestedQuery, constant, has_subquery, plan};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
-use crate::expr::Compiled;
-use crate::ir::rewrite::Asked;
-use crate::ir::{Expr, ExprKind, Query, SubqueryId, SubqueryKind, rewrite};
+use crate::expr::{Compiled, row_comparison};
+use crate::ir::rewrite::{self, Asked};
+use crate::ir::{Expr, ExprKind, Query, SubqueryId, SubqueryKind};
 use crate::registry::Registry;
-use crate::relational::row_comparison;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 
@@ -60,7 +59,7 @@ impl Asking<'_> {
         self.known
     }
 
-    /// Puts parameters in the places of subqueries. `None`: one of them needs the relational path.
+    /// Puts parameters in the places of subqueries. `None`: one of them needs the batch executor.
     pub(super) fn take<'e>(
         &mut self,
         exprs: impl IntoIterator<Item = &'e mut Expr>,

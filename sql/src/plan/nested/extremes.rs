@@ -5,7 +5,7 @@ use super::order::all_of;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{
-    Aggregate, CastKind, Distinct, Expr, ExprKind, FromItem, Query, RangeIndex, RangeKind, SortKey, Subquery,
+    Aggregate, CastKind, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, SortKey, Subquery,
     SubqueryId, SubqueryKind, Target, rewrite,
 };
 use crate::plan::table_read::{choose, slot_of};
@@ -50,13 +50,12 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
         && query.ctes.is_empty()
         && query.samples.is_empty()
         && !query.targets.iter().map(|target| &target.expr).chain(&query.filter).any(has_subquery);
-    let (true, [entry], [FromItem::Range(RangeIndex(0))]) = (plain, &query.ranges[..], &query.from[..])
-    else {
+    let (true, [entry], [FromItem::Range(FromIndex(0))]) = (plain, &query.ranges[..], &query.from[..]) else {
         return Ok(None);
     };
     match &entry.kind {
-        RangeKind::Table(table) if matches!(**table, Descriptor::Table(_)) => {
-            catalog.codec(table.oid()).map(Some)
+        FromKind::Table(table) if matches!(**table, Descriptor::Table(_)) => {
+            TableCodec::of(catalog, table.oid()).map(Some)
         }
         _ => Ok(None),
     }
@@ -80,7 +79,7 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     // Nulls are left out: it does not matter where the index has them.
     for nulls_first in [descending, !descending] {
         let order_by = vec![SortKey { expr: value.clone(), descending, nulls_first }];
-        let read = choose(codec, RangeIndex(0), filter.as_ref(), &order_by, true, vec![slot])?;
+        let read = choose(codec, FromIndex(0), filter.as_ref(), &order_by, true, vec![slot])?;
         if read.ordered && read.filter.is_none() {
             return Ok(Some(Query {
                 ranges: query.ranges.clone(),
@@ -99,7 +98,7 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
 /// The slot of a plain column, also behind a relabelling cast.
 fn column_of(value: &Expr, width: usize) -> Option<usize> {
     match &value.kind {
-        ExprKind::Column(column) => slot_of(*column, RangeIndex(0), width),
+        ExprKind::Column(column) => slot_of(*column, FromIndex(0), width),
         ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => column_of(arg, width),
         _ => None,
     }

@@ -3,37 +3,37 @@
 
 use crate::Result;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind, Target, rewrite,
+    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, Target, rewrite,
 };
 
 /// Replaces a subquery that is an operand of its own in a condition or call; what stands deeper may not be asked at all.
 /// `asker`: the item that the condition is about. What asks about its rows stays.
 pub(super) fn lift(
     e: &mut Expr,
-    asker: Option<RangeIndex>,
+    asker: Option<FromIndex>,
     known: &mut u32,
-    items: &mut Vec<RangeEntry>,
+    items: &mut Vec<FromEntry>,
 ) -> Result<()> {
     let (ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. }) = &mut e.kind else { return Ok(()) };
     for arg in args {
         if !matches!(arg.kind, ExprKind::Subquery(_)) || reads(arg, asker)? {
             continue;
         }
-        let column = ColumnRef { levels_up: 0, range: RangeIndex(*known), column: 1 };
+        let column = ColumnRef { levels_up: 0, range: FromIndex(*known), column: 1 };
         let answer = Expr { kind: ExprKind::Column(column), ..arg.clone() };
         let mut asked = std::mem::replace(arg, answer);
         rewrite::sink(&mut asked, 1)?;
-        let columns = vec![RangeColumn { name: String::new(), ty: asked.ty, number: 1 }];
+        let columns = vec![FromColumn { name: String::new(), ty: asked.ty, number: 1 }];
         let query = Box::new(Query { targets: vec![Target::of(asked)], ..Query::default() });
-        let kind = RangeKind::Subquery { query, lateral: true };
-        items.push(RangeEntry { kind, alias: String::new(), columns });
+        let kind = FromKind::Subquery { query, lateral: true };
+        items.push(FromEntry { kind, alias: String::new(), columns });
         *known += 1;
     }
     Ok(())
 }
 
 /// Whether an expression or a query in it reads columns of an item.
-fn reads(e: &Expr, item: Option<RangeIndex>) -> Result<bool> {
+fn reads(e: &Expr, item: Option<FromIndex>) -> Result<bool> {
     let mut found = false;
     rewrite::expr(&mut e.clone(), 0, &mut |e, depth| {
         found |= matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && Some(c.range) == item);

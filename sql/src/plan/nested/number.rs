@@ -1,12 +1,12 @@
-//! Window functions that number rows: `row_number`, `rank` and `dense_rank`. Others look at frames, on the relational path.
+//! Window functions that number rows: `row_number`, `rank` and `dense_rank`. Others look at frames, in the batch executor.
 
 use super::order::parameter;
 use super::{constant, has_subquery, sort_keys};
 use crate::Result;
 use crate::expr::Compiled;
 use crate::ir::{Expr, ExprKind, Query, WindowCall, rewrite};
+use crate::plan::order::CallOrder;
 use crate::registry::Registry;
-use crate::relational::CallOrder;
 
 /// The numbers that one call gives, behind everything else that a row has.
 #[derive(Debug)]

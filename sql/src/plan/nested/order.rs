@@ -11,15 +11,15 @@ use super::source::{NestedTable, Rank, Step, own_keys, rank, waits};
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromItem, JoinKind, Query, RangeEntry, RangeIndex, RangeKind, SortKey,
-    TABLE_OID, XMIN, rewrite,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SortKey, TABLE_OID,
+    XMIN, rewrite,
 };
 use crate::plan::conjuncts_of;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 
-/// Items of one query; more are left to the relational path.
+/// Items of one query; more are left to the batch executor.
 const MOST_TABLES: usize = 16;
 /// Their columns, which are numbered like parameters; aggregates need some numbers too.
 const MOST_COLUMNS: usize = 60_000;
@@ -34,7 +34,7 @@ struct State<'c> {
     /// What is still to be done: conditions, targets, sort keys. Columns of items that were read are parameters.
     rest: Query,
     /// Columns that anything reads, in subqueries too.
-    wanted: FxHashMap<RangeIndex, Vec<i16>>,
+    wanted: FxHashMap<FromIndex, Vec<i16>>,
     open: Vec<Open>,
     steps: Vec<(Step, usize)>,
     /// Parameters and columns so far.
@@ -51,7 +51,7 @@ struct State<'c> {
 /// An item that has not been read.
 #[derive(Clone)]
 struct Open {
-    range: RangeIndex,
+    range: FromIndex,
     /// Of a LEFT JOIN: its condition, which decides about this item alone.
     optional: Option<Vec<Expr>>,
 }
@@ -68,7 +68,7 @@ pub(super) struct Ordered {
 /// Orders the items of a query whose rows begin with `given` values; `None`: two tables would have to be read from their
 /// beginning, or there is something in FROM that is not read here.
 pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option<Ordered>> {
-    if rest.ranges.iter().any(|entry| matches!(entry.kind, RangeKind::Join { .. })) {
+    if rest.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Join { .. })) {
         expand_ranges(&mut rest)?;
     }
     let Some(mut open) = flatten(&mut rest) else { return Ok(None) };
@@ -225,7 +225,7 @@ impl State<'_> {
     }
 
     /// Puts parameters in the place of an item's columns, in subqueries too.
-    fn make_constants(&mut self, range: RangeIndex) -> Result<()> {
+    fn make_constants(&mut self, range: FromIndex) -> Result<()> {
         let known = self.known;
         let wanted = self.wanted.get(&range).map_or(&[][..], Vec::as_slice);
         let mut change = |expr: &mut Expr, depth: u16| {
@@ -279,12 +279,12 @@ fn flatten(query: &mut Query) -> Option<Vec<Open>> {
     let (mut tables, mut conditions) = (vec![], vec![]);
     let all_fit = query.from.iter().all(|item| collect(item, &mut tables, &mut conditions));
     let is_read_here = |open: &Open| match query.ranges.get(open.range.0 as usize).map(|entry| &entry.kind) {
-        Some(RangeKind::Table(descriptor)) => matches!(**descriptor, Descriptor::Table(_)),
+        Some(FromKind::Table(descriptor)) => matches!(**descriptor, Descriptor::Table(_)),
         Some(
-            RangeKind::Virtual(_)
-            | RangeKind::Functions { .. }
-            | RangeKind::Values(_)
-            | RangeKind::Subquery { .. },
+            FromKind::Virtual(_)
+            | FromKind::Functions { .. }
+            | FromKind::Values(_)
+            | FromKind::Subquery { .. },
         ) => true,
         _ => false,
     };
@@ -306,14 +306,14 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
         }
     }
     for entry in &mut query.ranges {
-        if let RangeKind::Functions { calls, .. } = &mut entry.kind {
+        if let FromKind::Functions { calls, .. } = &mut entry.kind {
             for function in calls {
                 lift(&mut function.call, None, &mut known, &mut items)?;
             }
         }
     }
     let first = query.ranges.len() as u32;
-    open.extend((first..known).map(|range| Open { range: RangeIndex(range), optional: None }));
+    open.extend((first..known).map(|range| Open { range: FromIndex(range), optional: None }));
     query.ranges.extend(items);
     Ok(())
 }
@@ -323,10 +323,10 @@ fn are_plain(query: &Query, open: &[Open]) -> bool {
     let mut plain = !open.iter().flat_map(|open| open.optional.iter().flatten()).any(has_subquery);
     for entry in &query.ranges {
         match &entry.kind {
-            RangeKind::Functions { calls, .. } => {
+            FromKind::Functions { calls, .. } => {
                 plain &= !calls.iter().any(|function| has_subquery(&function.call));
             }
-            RangeKind::Values(rows) => plain &= !rows.iter().flatten().any(has_subquery),
+            FromKind::Values(rows) => plain &= !rows.iter().flatten().any(has_subquery),
             _ => {}
         }
     }
@@ -336,14 +336,14 @@ fn are_plain(query: &Query, open: &[Open]) -> bool {
 /// The rows of a system catalog have the catalog's number, and the first transaction's.
 fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
     struct Catalog {
-        range: RangeIndex,
+        range: FromIndex,
         relation: Oid,
         /// A column that every row has, of a LEFT JOIN: null where there is no row.
         tells: Option<(i16, TypeRef)>,
     }
     let catalogs = open.iter().filter_map(|open| {
         let entry = query.ranges.get(open.range.0 as usize)?;
-        let RangeKind::Virtual(relation) = entry.kind else { return None };
+        let FromKind::Virtual(relation) = entry.kind else { return None };
         let oid = || entry.columns.iter().find(|column| column.name == "oid");
         let tells = match open.optional {
             Some(_) => Some(oid().map(|column| (column.number, column.ty))?),
@@ -355,7 +355,7 @@ fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
     if catalogs.is_empty() {
         return Ok(());
     }
-    let settle = |e: &mut Expr, depth: u16, own: Option<RangeIndex>| {
+    let settle = |e: &mut Expr, depth: u16, own: Option<FromIndex>| {
         let ExprKind::Column(c) = e.kind else { return Ok(()) };
         let catalog = catalogs.iter().find(|catalog| c.levels_up == depth && catalog.range == c.range);
         let Some(Catalog { relation, tells, .. }) = catalog else { return Ok(()) };
@@ -385,8 +385,8 @@ fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
 }
 
 /// Columns that the query and the queries in it read of its items.
-fn wanted(query: &Query, open: &[Open]) -> Result<FxHashMap<RangeIndex, Vec<i16>>> {
-    let mut wanted: FxHashMap<RangeIndex, Vec<i16>> = FxHashMap::default();
+fn wanted(query: &Query, open: &[Open]) -> Result<FxHashMap<FromIndex, Vec<i16>>> {
+    let mut wanted: FxHashMap<FromIndex, Vec<i16>> = FxHashMap::default();
     let mut visit = |e: &mut Expr, depth: u16| {
         if let ExprKind::Column(column) = &e.kind
             && column.levels_up == depth
@@ -412,7 +412,7 @@ pub(in crate::plan) fn all_of(mut conditions: Vec<Expr>) -> Option<Expr> {
     }
 }
 
-fn entry(query: &Query, range: RangeIndex) -> Result<&RangeEntry> {
+fn entry(query: &Query, range: FromIndex) -> Result<&FromEntry> {
     query.ranges.get(range.0 as usize).ok_or_else(|| SqlError::internal("an item of FROM that is not there"))
 }
 
@@ -420,30 +420,30 @@ fn is_constant(expr: &Expr) -> bool {
     !has_column(expr, |_| true) && !has_subquery(expr)
 }
 
-fn needs_others(expr: &Expr, range: RangeIndex) -> bool {
+fn needs_others(expr: &Expr, range: FromIndex) -> bool {
     has_column(expr, |other| other != range)
 }
 
 /// Whether an expression is about the rows of one item, and of no other.
-fn is_own(expr: &Expr, range: RangeIndex) -> bool {
+fn is_own(expr: &Expr, range: FromIndex) -> bool {
     has_column(expr, |other| other == range) && !needs_others(expr, range) && !has_subquery(expr)
 }
 
-fn has_column(expr: &Expr, of: impl Fn(RangeIndex) -> bool) -> bool {
+fn has_column(expr: &Expr, of: impl Fn(FromIndex) -> bool) -> bool {
     let mut found = false;
     expr.walk(&mut |e| found |= matches!(&e.kind, ExprKind::Column(column) if of(column.range)));
     found
 }
 
 /// The query over one of its items only, as range 0.
-fn alone(mut query: Query, range: RangeIndex) -> Result<Query> {
-    query.from = vec![FromItem::Range(RangeIndex(0))];
+fn alone(mut query: Query, range: FromIndex) -> Result<Query> {
+    query.from = vec![FromItem::Range(FromIndex(0))];
     rewrite::query(&mut query, 0, &mut |expr, depth| {
         if let ExprKind::Column(column) = &mut expr.kind
             && column.levels_up == depth
             && column.range == range
         {
-            column.range = RangeIndex(0);
+            column.range = FromIndex(0);
         }
         Ok(())
     })?;

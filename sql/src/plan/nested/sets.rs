@@ -2,8 +2,8 @@
 
 use crate::Result;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind,
-    TableFunction, rewrite,
+    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, TableFunction,
+    rewrite,
 };
 
 /// Moves such calls to FROM, behind everything else. Calls inside of calls, and those above groups, stay.
@@ -12,7 +12,7 @@ pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
     if gathers || query.set_op.is_some() || !query.targets.iter().any(|target| has_call(&target.expr)) {
         return Ok(());
     }
-    let range = RangeIndex(query.ranges.len() as u32);
+    let range = FromIndex(query.ranges.len() as u32);
     let mut calls: Vec<(String, Expr)> = vec![];
     let outputs = query.targets.iter_mut().map(|target| &mut target.expr);
     for e in outputs.chain(query.order_by.iter_mut().map(|key| &mut key.expr)) {
@@ -30,19 +30,16 @@ pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
             Ok(Some(Expr { kind: ExprKind::Column(column), ..e.clone() }))
         })?;
     }
-    let column = |(number, (_, call)): (i16, &(String, Expr))| RangeColumn {
-        name: String::new(),
-        ty: call.ty,
-        number,
-    };
+    let column =
+        |(number, (_, call)): (i16, &(String, Expr))| FromColumn { name: String::new(), ty: call.ty, number };
     let columns = (1..).zip(&calls).map(column).collect();
     let function = |(_, call): (String, Expr)| TableFunction {
         columns: vec![(String::new(), call.ty)],
         call,
         spread: false,
     };
-    let kind = RangeKind::Functions { calls: calls.into_iter().map(function).collect(), ordinality: false };
-    query.ranges.push(RangeEntry { kind, alias: String::new(), columns });
+    let kind = FromKind::Functions { calls: calls.into_iter().map(function).collect(), ordinality: false };
+    query.ranges.push(FromEntry { kind, alias: String::new(), columns });
     query.from.push(FromItem::Range(range));
     Ok(())
 }

@@ -4,13 +4,12 @@ use super::asked::reads_of;
 use super::order::all_of;
 use super::{NestedQuery, constant, plan, union};
 use crate::catalog::CatalogSnapshot;
-use crate::expr::{Compiled, compile};
-use crate::ir::{Expr, ExprKind, Query, RangeEntry, RangeIndex, RangeKind, SortKey, rewrite};
+use crate::expr::{Compiled, SetFunction, compile, table_function};
+use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, SortKey, rewrite};
 use crate::plan::access::{Access, TableRead};
 use crate::plan::catalog_read::{CatalogRead, expected, is_key};
 use crate::plan::conjuncts_of;
 use crate::plan::table_read::{Indexes, choose, reach, slot_of};
-use crate::relational::{SetFunction, table_function};
 use crate::table::TableCodec;
 use crate::{Result, SqlError};
 use std::sync::Arc;
@@ -83,17 +82,17 @@ pub(super) enum Rank {
 }
 
 impl Step {
-    fn entry(&self) -> Result<&RangeEntry> {
+    fn entry(&self) -> Result<&FromEntry> {
         self.query.ranges.first().ok_or_else(|| SqlError::internal("a step over nothing"))
     }
 
     fn stored(&self, codec: &Arc<TableCodec>) -> Result<TableRead> {
         let Query { filter, order_by, .. } = &self.query;
-        choose(codec, RangeIndex(0), filter.as_ref(), order_by, self.limited, self.wanted.clone())
+        choose(codec, FromIndex(0), filter.as_ref(), order_by, self.limited, self.wanted.clone())
     }
 
     fn catalog(&self, relation: crate::Oid) -> Result<CatalogRead> {
-        CatalogRead::choose(relation, RangeIndex(0), self.conditions())
+        CatalogRead::choose(relation, FromIndex(0), self.conditions())
     }
 
     fn conditions(&self) -> Vec<Expr> {
@@ -102,8 +101,8 @@ impl Step {
 
     /// Of a stored table: whether rows come in the order asked for, and whether there is one at most.
     pub(super) fn stored_order(&self, catalog: &CatalogSnapshot) -> Result<Option<(bool, bool)>> {
-        let RangeKind::Table(table) = &self.entry()?.kind else { return Ok(None) };
-        let read = self.stored(&catalog.codec(table.oid())?)?;
+        let FromKind::Table(table) = &self.entry()?.kind else { return Ok(None) };
+        let read = self.stored(&TableCodec::of(catalog, table.oid())?)?;
         Ok(Some((read.ordered, matches!(read.access, Access::Key(_)))))
     }
 
@@ -112,23 +111,25 @@ impl Step {
         Ok(is_one_row(self.entry()?))
     }
 
-    /// The way to its rows, for a row that has `known` values. `None`: a query in it needs the relational path.
+    /// The way to its rows, for a row that has `known` values. `None`: a query in it needs the batch executor.
     pub(super) fn source(&self, catalog: &CatalogSnapshot, known: usize) -> Result<Option<NestedSource>> {
-        let slots = |column| slot_of(column, RangeIndex(0), usize::from(u16::MAX));
+        let slots = |column| slot_of(column, FromIndex(0), usize::from(u16::MAX));
         let filter = || all_of(self.conditions()).map(|e| compile(&e, &slots)).transpose();
         Ok(Some(match &self.entry()?.kind {
-            RangeKind::Table(table) => NestedSource::Stored(self.stored(&catalog.codec(table.oid())?)?),
-            RangeKind::Virtual(relation) => NestedSource::Catalog(self.catalog(*relation)?),
-            RangeKind::Functions { calls, ordinality } => NestedSource::Functions {
+            FromKind::Table(table) => {
+                NestedSource::Stored(self.stored(&TableCodec::of(catalog, table.oid())?)?)
+            }
+            FromKind::Virtual(relation) => NestedSource::Catalog(self.catalog(*relation)?),
+            FromKind::Functions { calls, ordinality } => NestedSource::Functions {
                 calls: calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<_>>()?,
                 ordinality: *ordinality,
                 filter: filter()?,
             },
-            RangeKind::Values(rows) => {
+            FromKind::Values(rows) => {
                 let row = |row: &Vec<Expr>| row.iter().map(constant).collect::<Result<Vec<_>>>();
                 NestedSource::Values { rows: rows.iter().map(row).collect::<Result<_>>()?, filter: filter()? }
             }
-            RangeKind::Subquery { query, .. } => {
+            FromKind::Subquery { query, .. } => {
                 let mut queries = vec![];
                 for part in union::parts(query) {
                     let Some(planned) = plan(part, catalog, known)? else { return Ok(None) };
@@ -143,8 +144,8 @@ impl Step {
 
 /// How an item with conditions over it alone is found, the rows that have to be looked at, and those that are left.
 pub(super) fn rank(
-    entry: &RangeEntry,
-    range: RangeIndex,
+    entry: &FromEntry,
+    range: FromIndex,
     conditions: &[&Expr],
     catalog: &CatalogSnapshot,
 ) -> Result<(Rank, f64, f64)> {
@@ -153,9 +154,10 @@ pub(super) fn rank(
     const TABLE: f64 = 1000.0;
     const FEW: f64 = 8.0;
     Ok(match &entry.kind {
-        RangeKind::Table(table) => {
+        FromKind::Table(table) => {
             let conditions: Vec<Expr> = conditions.iter().copied().cloned().collect();
-            match reach(&catalog.codec(table.oid())?, range, &conditions, Indexes::All)?.read.access {
+            match reach(&TableCodec::of(catalog, table.oid())?, range, &conditions, Indexes::All)?.read.access
+            {
                 Access::Key(_) => (Rank::Key, 1.0, 1.0),
                 Access::List(list) if list.whole => (Rank::List, FEW, FEW),
                 Access::List(list) => (Rank::Columns(list.columns), FEW, FEW),
@@ -165,7 +167,7 @@ pub(super) fn rank(
                 Access::Rows(_) | Access::Index { .. } | Access::Current(_) => (Rank::Stored, TABLE, TABLE),
             }
         }
-        RangeKind::Virtual(relation) => {
+        FromKind::Virtual(relation) => {
             let (looks, found) = expected(*relation, range, conditions);
             let rank = match looks {
                 1.0 => Rank::Key,
@@ -179,8 +181,8 @@ pub(super) fn rank(
     })
 }
 
-fn is_one_row(entry: &RangeEntry) -> bool {
-    let RangeKind::Subquery { query, .. } = &entry.kind else { return false };
+fn is_one_row(entry: &FromEntry) -> bool {
+    let FromKind::Subquery { query, .. } = &entry.kind else { return false };
     let gives_sets = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. }));
     query.from.is_empty()
         && query.set_op.is_none()
@@ -188,20 +190,20 @@ fn is_one_row(entry: &RangeEntry) -> bool {
 }
 
 /// Whether an item reads columns of others in FROM that have not been read.
-pub(super) fn waits(entry: &RangeEntry) -> Result<bool> {
+pub(super) fn waits(entry: &FromEntry) -> Result<bool> {
     let mut waits = false;
     let mut visit = |e: &mut Expr, depth: u16| {
         waits |= matches!(&e.kind, ExprKind::Column(column) if column.levels_up == depth);
         Ok(())
     };
     match &entry.kind {
-        RangeKind::Functions { calls, .. } => {
+        FromKind::Functions { calls, .. } => {
             calls.iter().try_for_each(|call| rewrite::expr(&mut call.call.clone(), 0, &mut visit))?;
         }
-        RangeKind::Values(rows) => {
+        FromKind::Values(rows) => {
             rows.iter().flatten().try_for_each(|value| rewrite::expr(&mut value.clone(), 0, &mut visit))?;
         }
-        RangeKind::Subquery { query, .. } => rewrite::query(&mut (**query).clone(), 1, &mut visit)?,
+        FromKind::Subquery { query, .. } => rewrite::query(&mut (**query).clone(), 1, &mut visit)?,
         _ => {}
     }
     Ok(waits)

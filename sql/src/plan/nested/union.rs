@@ -1,25 +1,25 @@
 //! UNION ALL: the rows of one query after those of another, as one item of FROM.
 
 use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, FromItem, Query, RangeColumn, RangeEntry, RangeIndex, RangeKind,
-    SetOp, SetOpKind, Target,
+    ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, SetOp,
+    SetOpKind, Target,
 };
 
 /// A query over the union's rows, which are its range 0 already; any other query as it is.
 pub(super) fn wrapped(query: &Query) -> Query {
     let Some(set_op) = query.set_op.as_ref().filter(|set_op| is_all(set_op)) else { return query.clone() };
-    let column = |(number, ty)| RangeColumn { name: String::new(), ty, number };
-    let columns: Vec<RangeColumn> = (1..).zip(set_op.types.iter().copied()).map(column).collect();
-    let target = |column: &RangeColumn| {
-        let place = ColumnRef { levels_up: 0, range: RangeIndex(0), column: column.number };
+    let column = |(number, ty)| FromColumn { name: String::new(), ty, number };
+    let columns: Vec<FromColumn> = (1..).zip(set_op.types.iter().copied()).map(column).collect();
+    let target = |column: &FromColumn| {
+        let place = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
         Target::of(Expr::new(ExprKind::Column(place), column.ty))
     };
     let targets = columns.iter().map(target).collect();
     let union = Query { set_op: Some(set_op.clone()), targets, ..Query::default() };
-    let kind = RangeKind::Subquery { query: Box::new(union), lateral: true };
+    let kind = FromKind::Subquery { query: Box::new(union), lateral: true };
     Query {
-        ranges: vec![RangeEntry { kind, alias: String::new(), columns }],
-        from: vec![FromItem::Range(RangeIndex(0))],
+        ranges: vec![FromEntry { kind, alias: String::new(), columns }],
+        from: vec![FromItem::Range(FromIndex(0))],
         set_op: None,
         ..query.clone()
     }

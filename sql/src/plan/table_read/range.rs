@@ -88,7 +88,7 @@ impl Chooser<'_> {
     }
 
     /// The longest equality prefix, then a range on the columns behind it; and the conjuncts that this guarantees,
-    /// those of the prefix first, one a column.
+    /// those of the prefix first, one per column.
     pub(super) fn range(
         &self,
         parts: &[Part<'_>],

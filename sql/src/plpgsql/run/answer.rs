@@ -1,28 +1,14 @@
 //! What a function answers: RETURN in its forms, and rows as values of the declared type.
 
-use super::super::ast::Piece;
-use super::super::variables::Record;
-use super::{Returned, Run};
-use crate::exec::ExecContext;
-use crate::pgcatalog::Names;
-use crate::plan::OutputColumn;
-use crate::types::{self, Datum, RowShape, TypeRef};
+use super::Run;
+use crate::bind::Names;
+use crate::exec::access::{Answer, ExecContext, Record, Returned};
+use crate::ir::OutputColumn;
+use crate::parse::Piece;
+use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
 use std::sync::Arc;
-
-/// What a function answers.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    /// The type of one answer.
-    pub(crate) ty: TypeRef,
-    /// The fields of an answer that is a row.
-    pub(crate) row: Option<Arc<RowShape>>,
-    /// The variables that make it: OUT arguments and the columns of TABLE.
-    pub(crate) variables: Vec<String>,
-    /// Any number of answers.
-    pub(crate) is_set: bool,
-}
 
 impl Run<'_> {
     pub(super) async fn give_back(
@@ -77,7 +63,7 @@ impl Run<'_> {
 
     /// One more answer of a set.
     pub(super) fn keep(&mut self, value: Datum, cx: &ExecContext<'_>) -> Result<()> {
-        self.held.add(&cx.node.relational, std::slice::from_ref(&value))?;
+        self.held.add(&cx.node.engine, std::slice::from_ref(&value))?;
         self.answers.push(value);
         Ok(())
     }

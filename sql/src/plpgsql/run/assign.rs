@@ -1,17 +1,14 @@
 //! What is put into variables: values, and rows of statements.
 
-use super::super::ast::{Into, Piece, Place};
-use super::super::variables::Record;
 use super::Run;
-use crate::bind::ParamTypes;
-use crate::exec::{self, ExecContext};
-use crate::ir::{ARRAY_STORE, JSONB_STORE};
-use crate::kernels;
-use crate::pgcatalog::Names;
-use crate::plan::OutputColumn;
+use crate::bind::{Names, ParamTypes};
+use crate::exec::access::{ExecContext, Record, check_domain};
+use crate::ir::{ARRAY_STORE, JSONB_STORE, OutputColumn};
+use crate::parse::Piece;
+use crate::parse::plpgsql::ast::{Into, Place};
 use crate::registry::Registry;
 use crate::types::{self, Coercion, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, kernels};
 
 impl Run<'_> {
     /// An assignment to an element or a slice: the variable becomes its value with that part replaced.
@@ -47,7 +44,7 @@ impl Run<'_> {
         args.extend(bounds);
         let store =
             kernels::scalar(function).ok_or_else(|| SqlError::internal("no assignment to elements"))?;
-        let stored = store(&cx.call(), &args)?;
+        let stored = store(&cx.call().kernel(&[], Oid::UNKNOWN), &args)?;
         self.set(target, stored, cx)
     }
 
@@ -154,14 +151,14 @@ impl Run<'_> {
                 _ => Datum::Null,
             };
             let domain = cx.txn.catalog().snapshot().domain(field.ty.oid).map(|_| field.ty.oid);
-            exec::check_domain(domain, &own.values[at], cx)?;
+            check_domain(domain, &own.values[at], cx)?;
         }
         own.is_null = false;
         self.variables.set_record(name, own)
     }
 
     pub(super) fn set(&mut self, target: &[String], value: Datum, cx: &ExecContext<'_>) -> Result<()> {
-        exec::check_domain(self.variables.domain_of(target)?, &value, cx)?;
+        check_domain(self.variables.domain_of(target)?, &value, cx)?;
         self.variables.set(target, value)
     }
 

@@ -1,13 +1,12 @@
 //! OPEN, FETCH, MOVE and CLOSE. The query runs when its cursor opens, and the rows are kept (`session::opened`).
 
-use super::super::ast::{Direction, Given, Into, Piece, Source};
 use super::{Rows, Run, binder, declared_type};
-use crate::bind;
-use crate::exec::ExecContext;
-use crate::parse::FetchDirection;
-use crate::relational::HeldRows;
+use crate::exec::access::ExecContext;
+use crate::parse::plpgsql::ast::{Direction, Given, Into, Source};
+use crate::parse::{FetchDirection, Piece};
+use crate::resources::HeldRows;
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, bind};
 
 impl Run<'_> {
     /// Without a source the cursor is one that was declared with its query.
@@ -32,7 +31,7 @@ impl Run<'_> {
             SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, "cannot open a query without rows as cursor")
         })?;
         let mut held = HeldRows::default();
-        rows.iter().try_for_each(|row| held.add(&cx.node.relational, row))?;
+        rows.iter().try_for_each(|row| held.add(&cx.node.engine, row))?;
         let name = match self.variables.value(variable)? {
             Datum::Text(name) => name.to_string(),
             _ => {
@@ -120,7 +119,7 @@ impl Run<'_> {
     ) -> Result<Rows> {
         let (name, kept) = (self.cursor_name(variable)?, cx.info.kept.clone());
         let mut cursor = kept.take_opened(&name)?;
-        let rows = cursor.fetch(cx, direction).await;
+        let rows = cursor.fetch(direction);
         let columns = cursor.columns.clone();
         kept.put_opened(cursor);
         let rows = rows?;

@@ -1,10 +1,9 @@
 //! Loops and CASE.
 
-use super::super::ast::{CASE_SUBJECT, Into, Loop, Piece, Steps};
-use super::super::variables::Record;
 use super::{Flow, Run};
-use crate::exec::ExecContext;
-use crate::parse::FetchDirection;
+use crate::exec::access::{ExecContext, Record};
+use crate::parse::plpgsql::ast::{CASE_SUBJECT, Into, Loop, Steps};
+use crate::parse::{FetchDirection, Piece};
 use crate::types::{ArrayValue, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

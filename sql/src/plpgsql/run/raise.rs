@@ -1,9 +1,11 @@
 //! RAISE, and what GET DIAGNOSTICS tells.
 
-use super::super::ast::{Diagnostic, Piece, Raise};
 use super::super::error::{format, with_options};
 use super::Run;
-use crate::exec::{ExecContext, Notice};
+use crate::error::Notice;
+use crate::exec::access::ExecContext;
+use crate::parse::Piece;
+use crate::parse::plpgsql::ast::{Diagnostic, Raise};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -1,10 +1,11 @@
 //! Pieces of SQL in a body: statements, and the values of expressions.
 
-use super::super::ast::{Command, Into, Piece, Source};
 use super::{Rows, Run};
 use crate::bind::ParamTypes;
-use crate::exec::{self, ExecContext};
-use crate::plan::PlanKind;
+use crate::exec::access::{ExecContext, run_inner};
+use crate::parse::Piece;
+use crate::parse::plpgsql::ast::{Command, Into, Source};
+use crate::plan::{PlanKind, plan_inner};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -90,14 +91,15 @@ impl Run<'_> {
         let answered = match self.statement(&query, params.clone(), values, cx).await {
             Ok(answered) => answered,
             Err(error) => {
-                let computes = match exec::plan_inner(&self.plans, &query, params, cx) {
-                    Ok(plan) => match &plan.kind {
-                        PlanKind::Select(select) => select.read.is_none(),
-                        PlanKind::Call(_) => true,
-                        _ => false,
-                    },
-                    Err(_) => false,
-                };
+                let computes =
+                    match plan_inner(self.plans, &query, params, cx.txn.catalog().shared(), cx.info) {
+                        Ok(plan) => match &plan.kind {
+                            PlanKind::Select(select) => select.read.is_none(),
+                            PlanKind::Call(_) => true,
+                            _ => false,
+                        },
+                        Err(_) => false,
+                    };
                 let shown =
                     if target.is_empty() { text.to_string() } else { std::format!("{target} := {text}") };
                 let moved = |at: usize| (at + shown.len() - text.len()).saturating_sub(SELECT.len());
@@ -131,8 +133,7 @@ impl Run<'_> {
     ) -> Result<Rows> {
         let before = self.session.as_ref().unwrap_or(cx.info);
         let session = before.current(cx.txn.catalog().snapshot());
-        let answered =
-            exec::run_inner(&self.plans, text, params, values, &mut cx.with_info(&session)).await?;
+        let answered = run_inner(self.plans, text, params, values, &mut cx.with_info(&session)).await?;
         self.session = Some(session);
         self.rows = answered.count;
         Ok((answered.columns, answered.rows))
@@ -146,7 +147,7 @@ impl Run<'_> {
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
         let (params, values) = self.variables.as_params(text);
-        let plan = exec::plan_inner(&self.plans, text, params.clone(), cx)?;
+        let plan = plan_inner(self.plans, text, params.clone(), cx.txn.catalog().shared(), cx.info)?;
         let PlanKind::Procedure(procedure) = &plan.kind else {
             return self.statement(text, params, values, cx).await.map(drop);
         };

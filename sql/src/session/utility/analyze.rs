@@ -1,15 +1,13 @@
 //! VACUUM and ANALYZE.
 
 use super::{Outcome, done};
-use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::pgcatalog::virtual_named;
+use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
+use crate::info::SessionInfo;
 use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
-use crate::session::info::SessionInfo;
 use crate::session::lifecycle::Session;
 use crate::session::run;
-use crate::statistics;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, analyze};
 
 impl Session {
     /// Old versions go by themselves: of VACUUM only its ANALYZE is left to do.
@@ -44,7 +42,7 @@ impl Session {
                     None => self.node.db.view(self.node.db.snapshot_ts()),
                 };
                 let cancel = self.entry.handle.cancel.clone();
-                statistics::analyze(&self.node, &catalog, table, view, cancel).await?;
+                analyze::analyze(&self.node, &catalog, table, view, cancel).await?;
             }
         }
         done(if vacuum { "VACUUM" } else { "ANALYZE" })

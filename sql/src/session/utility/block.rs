@@ -4,7 +4,8 @@ use super::{Outcome, done};
 use crate::parse::{Isolation, TransactionModes};
 use crate::session::lifecycle::Session;
 use crate::session::run;
-use crate::session::transaction::{NamedSavepoint, Phase};
+use crate::session::transaction::NamedSavepoint;
+use crate::shared::Phase;
 use crate::{Result, SqlError, SqlState};
 
 impl Session {

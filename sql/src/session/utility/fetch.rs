@@ -1,15 +1,16 @@
 //! DECLARE, FETCH, MOVE, CLOSE.
 
 use super::{Outcome, done};
-use crate::exec::{Progress, RowSink};
+use crate::exec::access::{Progress, RowSink};
+use crate::info::opened::no_cursor_error;
 use crate::parse::{FetchDirection, SessionStatement, Statement};
 use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
 use crate::session::cursor::{Counted, Cursor};
 use crate::session::lifecycle::{Session, Step};
-use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState, no_cursor_error};
+use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
 use crate::session::run;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use std::sync::Arc;
 
 impl Session {
@@ -49,7 +50,7 @@ impl Session {
             None => (plan.clone(), vec![]),
         };
         self.locks().identity.place_cursor(name, &tables, None);
-        let cursor = Cursor::new(run::start(&plan, params), *scroll == Some(true) || *hold, tables);
+        let cursor = Cursor::new(dispatch::start(&plan, params), *scroll == Some(true) || *hold, tables);
         let format = if *binary { Format::Binary } else { Format::Text };
         let portal = Portal {
             columns: prepared.columns.clone(),
@@ -92,7 +93,7 @@ impl Session {
     ) -> Result<Outcome> {
         let PortalState::Cursor(cursor) = &mut portal.state else { return Err(no_cursor_error(name)) };
         if !cursor.scroll {
-            let forward = cursor.forward(direction)?;
+            let forward = cursor.rows.forward(direction)?;
             return Ok(Outcome::Next(PortalState::Fetch(Box::new(Fetch {
                 cursor: name.to_owned(),
                 skip: forward.skip,
@@ -102,7 +103,7 @@ impl Session {
             }))));
         }
         let mut rows = self.with_context(async |cx| cursor.scroll(cx, direction).await).await?;
-        let keys = cursor.row().map(|row| cursor.keys(row));
+        let keys = cursor.rows.row().map(|row| cursor.keys(row));
         self.locks().identity.place_cursor(name, &cursor.tables, keys);
         rows.iter_mut().for_each(|row| row.truncate(row.len() - cursor.tables.len()));
         let word = if move_only { "MOVE" } else { "FETCH" };
@@ -160,7 +161,7 @@ impl Session {
             if rows > 0 || ended {
                 self.locks().identity.place_cursor(&fetch.cursor, &cursor.tables, row);
             }
-            cursor.position += rows as usize;
+            cursor.rows.position += rows as usize;
             if skipping {
                 fetch.skip -= rows;
             } else {

@@ -1,16 +1,17 @@
 //! PREPARE, EXECUTE, DEALLOCATE.
 
 use super::{Outcome, done};
-use crate::exec::{Progress, RowSink};
+use crate::bind::Names;
+use crate::exec::access::{Progress, RowSink};
+use crate::info::SessionInfo;
 use crate::parse::lexer::{end_of, offset_of, tokens};
-use crate::parse::{Body, Explain, SessionStatement, Statement};
-use crate::pgcatalog::Names;
-use crate::session::SessionInfo;
+use crate::parse::{self, Body, Explain, SessionStatement, Statement};
+use crate::plan::prepare::resolve_type;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::{run, statements};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ impl Session {
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
         let declared = types
             .iter()
-            .map(|ty| run::resolve_type(&catalog, &info, ty).map(|ty| ty.oid))
+            .map(|ty| resolve_type(&catalog, &info, ty).map(|ty| ty.oid))
             .collect::<Result<Vec<_>>>()?;
         let mut prepared = self.analyse(Some(statement.clone()), declared)?;
         prepared.from_sql = true;
@@ -59,10 +60,10 @@ impl Session {
         let info = self.info()?;
         let list: Vec<String> = args.iter().zip(types).map(|(arg, ty)| value_text(arg, *ty, &info)).collect();
         let text = format!("SELECT {}", list.join(", "));
-        let statement = run::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
+        let statement = parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
         let prepared = self.analyse(Some(statement), Vec::new())?;
         let plan = prepared.plan.ok_or_else(|| SqlError::internal("a SELECT without a plan"))?;
-        let mut execution = run::start(&plan, Vec::new());
+        let mut execution = dispatch::start(&plan, Vec::new());
         let mut row = OneRow(Vec::new());
         match self.execute(&mut execution, None, &mut row).await? {
             Progress::Done(_) => Ok(row.0),
@@ -88,7 +89,7 @@ impl Session {
                 let values = args.iter().zip(&prepared.params).map(|(arg, ty)| value_text(arg, *ty, info));
                 let text =
                     with_values(&statement.text[statement.range.clone()], &values.collect::<Vec<_>>())?;
-                run::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
+                parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
             }
             _ => return Ok(None),
         };

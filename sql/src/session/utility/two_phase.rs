@@ -2,11 +2,11 @@
 
 use super::{Outcome, done};
 use crate::catalog::PREPARED_SERIALIZABLE;
-use crate::node::{Ending, Finisher, PreparedInfo};
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
 use crate::session::run;
-use crate::session::transaction::Phase;
+use crate::shared::{Finisher, Phase, PreparedInfo};
+use crate::words::Ending;
 use crate::{Result, SqlError, SqlState};
 use txn::{Isolation, ToTheEnd};
 

@@ -1,7 +1,7 @@
 //! Snapshots and cursors.
 //!
 //! A `View` is the database after a certain number of changes (its version). Point reads use cursors
-//! from a pool, one slot a thread: making a cursor costs as much as the seek itself. A pooled cursor
+//! from a pool, one slot per thread: making a cursor costs as much as the seek itself. A pooled cursor
 //! is used for a view only when it shows exactly that version:
 //! - it was made for or brought to the same version, or
 //! - it is refreshed to the newest state, and `started` says before and after the refresh that no

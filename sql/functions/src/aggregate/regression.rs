@@ -1,0 +1,118 @@
+//! Aggregates over pairs (y, x): corr, covar, regr_…. One state, by Youngs and Cramer's recurrence, serves all.
+
+use super::{AggregateKernel, AggregateState};
+use crate::KernelContext;
+use crate::args::float8;
+use sql_types::types::Datum;
+use sql_types::{Result, SqlError, SqlState};
+
+/// Sums over the pairs without nulls; `xx`, `yy`, `xy` are over the distances from the means.
+#[derive(Clone, Copy, Default)]
+struct Sums {
+    count: f64,
+    x: f64,
+    y: f64,
+    xx: f64,
+    yy: f64,
+    xy: f64,
+}
+
+/// What one of the aggregates answers; `None` is NULL.
+type Answer = fn(&Sums) -> Option<f64>;
+
+/// Function OID and answer. The count apart, which is an integer.
+const ANSWERS: [(u32, Answer); 11] = [
+    (2819, |s| Some(s.xx)),
+    (2820, |s| Some(s.yy)),
+    (2821, |s| Some(s.xy)),
+    (2822, |s| Some(s.x / s.count)),
+    (2823, |s| Some(s.y / s.count)),
+    (2824, |s| match (s.xx, s.yy) {
+        (0.0, _) => None,
+        (_, 0.0) => Some(1.0),
+        _ => Some(s.xy * s.xy / (s.xx * s.yy)),
+    }),
+    (2825, |s| (s.xx != 0.0).then(|| s.xy / s.xx)),
+    (2826, |s| (s.xx != 0.0).then(|| (s.y - s.x * s.xy / s.xx) / s.count)),
+    (2827, |s| Some(s.xy / s.count)),
+    (2828, |s| (s.count >= 2.0).then(|| s.xy / (s.count - 1.0))),
+    (2829, |s| (s.xx != 0.0 && s.yy != 0.0).then(|| s.xy / (s.xx * s.yy).sqrt())),
+];
+
+/// `regr_count`.
+const COUNT: u32 = 2818;
+
+/// Each aggregate's OID and kernel.
+pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)> {
+    let answers = ANSWERS.iter().map(|(oid, answer)| (*oid, Some(*answer)));
+    answers
+        .chain([(COUNT, None)])
+        .map(|(oid, answer)| (oid, Box::new(Start(answer)) as Box<dyn AggregateKernel>))
+}
+
+struct Start(Option<Answer>);
+
+impl AggregateKernel for Start {
+    fn start(&self) -> Box<dyn AggregateState> {
+        Box::new(Regression { answer: self.0, sums: Sums::default() })
+    }
+}
+
+struct Regression {
+    answer: Option<Answer>,
+    sums: Sums,
+}
+
+fn overflow() -> SqlError {
+    SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value out of range: overflow")
+}
+
+impl AggregateState for Regression {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        if args.iter().any(Datum::is_null) {
+            return Ok(());
+        }
+        let (y, x) = (float8(&args[0])?, float8(&args[1])?);
+        let before = self.sums;
+        let s = &mut self.sums;
+        s.count += 1.0;
+        if self.answer.is_none() {
+            return Ok(());
+        }
+        s.x += x;
+        s.y += y;
+        if before.count > 0.0 {
+            let (part_x, part_y) = (x * s.count - s.x, y * s.count - s.y);
+            let scale = 1.0 / (s.count * before.count);
+            s.xx += part_x * part_x * scale;
+            s.yy += part_y * part_y * scale;
+            s.xy += part_x * part_y * scale;
+            let finite = |values: [f64; 2]| values.iter().all(|value| !value.is_infinite());
+            let (xs, ys) = (finite([before.x, x]), finite([before.y, y]));
+            if (s.xx.is_infinite() && xs) || (s.yy.is_infinite() && ys) || (s.xy.is_infinite() && xs && ys) {
+                return Err(overflow());
+            }
+            for sum in [&mut s.xx, &mut s.yy, &mut s.xy] {
+                if sum.is_infinite() {
+                    *sum = f64::NAN;
+                }
+            }
+        } else {
+            if !x.is_finite() {
+                (s.xx, s.xy) = (f64::NAN, f64::NAN);
+            }
+            if !y.is_finite() {
+                (s.yy, s.xy) = (f64::NAN, f64::NAN);
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        Ok(match self.answer {
+            None => Datum::Int8(self.sums.count as i64),
+            Some(_) if self.sums.count < 1.0 => Datum::Null,
+            Some(answer) => answer(&self.sums).map_or(Datum::Null, Datum::Float8),
+        })
+    }
+}

@@ -1,0 +1,109 @@
+//! sum and avg.
+
+use super::AggregateState;
+use crate::args::{self, integer_range};
+use crate::{KernelContext, datetime, money};
+use sql_types::Result;
+use sql_types::types::{Datum, Interval, Numeric};
+
+/// What a sum over integers answers.
+#[derive(Clone, Copy)]
+pub(super) enum IntegerResult {
+    /// `sum(int2)`, `sum(int4)`.
+    Int8,
+    /// `sum(int8)`.
+    Numeric,
+    /// `avg` of any.
+    Average,
+    /// `sum(money)`.
+    Money,
+}
+
+/// Integer sums are exact: 128 bits hold 2^64 values of 64 bits.
+pub(super) struct IntegerSum {
+    result: IntegerResult,
+    count: i64,
+    sum: i128,
+}
+
+impl AggregateState for IntegerSum {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.count += 1;
+            self.sum += i128::from(args::integer(value)?);
+        }
+        Ok(())
+    }
+
+    fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        if self.count == 0 {
+            return Ok(Datum::Null);
+        }
+        Ok(match self.result {
+            IntegerResult::Int8 => Datum::Int8(i64::try_from(self.sum).map_err(|_| integer_range("bigint"))?),
+            IntegerResult::Money => money::amount(i64::try_from(self.sum).ok())?,
+            IntegerResult::Numeric => Datum::Numeric(Numeric::from_i128(self.sum)),
+            IntegerResult::Average => {
+                Datum::Numeric(Numeric::from_i128(self.sum).div(&Numeric::from_i64(self.count))?)
+            }
+        })
+    }
+}
+
+/// sum and avg of numeric.
+pub(super) struct NumericSum {
+    pub(super) average: bool,
+    pub(super) count: i64,
+    pub(super) sum: Numeric,
+}
+
+impl AggregateState for NumericSum {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.count += 1;
+            self.sum = self.sum.add(args::numeric(value)?)?;
+        }
+        Ok(())
+    }
+
+    fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        if self.count == 0 {
+            return Ok(Datum::Null);
+        }
+        Ok(Datum::Numeric(match self.average {
+            true => self.sum.div(&Numeric::from_i64(self.count))?,
+            false => self.sum.clone(),
+        }))
+    }
+}
+
+/// sum and avg of interval.
+pub(super) struct IntervalSum {
+    pub(super) average: bool,
+    pub(super) count: i64,
+    pub(super) sum: Interval,
+}
+
+impl AggregateState for IntervalSum {
+    fn accumulate(&mut self, _: &KernelContext<'_>, args: &[Datum]) -> Result<()> {
+        if let Some(value) = args.first().filter(|value| !value.is_null()) {
+            self.count += 1;
+            self.sum = datetime::add_intervals(self.sum, args::interval(value)?)?;
+        }
+        Ok(())
+    }
+
+    fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
+        if self.count == 0 {
+            return Ok(Datum::Null);
+        }
+        Ok(Datum::Interval(match self.average {
+            true => datetime::divide_interval(self.sum, self.count as f64)?,
+            false => self.sum,
+        }))
+    }
+}
+
+pub(super) fn integer_sum(result: IntegerResult) -> IntegerSum {
+    IntegerSum { result, count: 0, sum: 0 }
+}

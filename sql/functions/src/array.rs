@@ -1,0 +1,372 @@
+//! Array functions; `store` replaces a part of an array.
+
+mod store;
+
+use super::args::{array, int4, text};
+use super::{KernelContext, Table};
+use sql_types::types::array::{MAX_DIMS, check_bounds, check_made, too_large};
+use sql_types::types::{ArrayDim, ArrayValue, Datum, Io, compare};
+use sql_types::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+fn wrong_subscripts() -> SqlError {
+    SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts")
+}
+
+/// The array behind an argument that may be null: an empty one of the element type.
+fn or_empty(value: &Datum, element: Oid) -> Result<Arc<ArrayValue>> {
+    if value.is_null() { Ok(Arc::new(ArrayValue::of(element, Vec::new()))) } else { array(value) }
+}
+
+fn one_dimension(array: &ArrayValue) -> Result<()> {
+    if array.dims.len() > 1 {
+        return Err(SqlError::new(
+            SqlState::DATA_EXCEPTION,
+            "argument must be empty or one-dimensional array",
+        ));
+    }
+    Ok(())
+}
+
+/// An array with new items under the old lower bound.
+fn with_items(old: &ArrayValue, lower: i32, items: Vec<Datum>) -> Result<Datum> {
+    let mut value = ArrayValue::of(old.element, items);
+    if let Some(dim) = value.dims.first_mut() {
+        dim.lower = lower;
+    }
+    check_bounds(&value.dims)?;
+    Ok(Datum::Array(Arc::new(value)))
+}
+
+fn lower(array: &ArrayValue) -> i32 {
+    array.dims.first().map_or(1, |dim| dim.lower)
+}
+
+/// The element type of an array argument that may be a null.
+fn element_type(cx: &KernelContext<'_>, at: usize, other: usize) -> Oid {
+    cx.io().array_element(cx.arg_type(at)).unwrap_or_else(|| cx.arg_type(other))
+}
+
+fn append(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let array = or_empty(&args[0], element_type(cx, 0, 1))?;
+    one_dimension(&array)?;
+    let mut items = array.items.clone();
+    items.push(args[1].clone());
+    with_items(&array, lower(&array), items)
+}
+
+fn prepend(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let array = or_empty(&args[1], element_type(cx, 1, 0))?;
+    one_dimension(&array)?;
+    let mut items = vec![args[0].clone()];
+    items.extend(array.items.iter().cloned());
+    with_items(&array, lower(&array), items)
+}
+
+fn cat(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (a, b) = match (&args[0], &args[1]) {
+        (Datum::Null, other) | (other, Datum::Null) => return Ok(other.clone()),
+        (a, b) => (array(a)?, array(b)?),
+    };
+    if a.items.is_empty() {
+        return Ok(args[1].clone());
+    }
+    if b.items.is_empty() {
+        return Ok(args[0].clone());
+    }
+    let incompatible = |detail: &str| {
+        Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "cannot concatenate incompatible arrays")
+            .with_detail(detail))
+    };
+    let lengths = |array: &ArrayValue, from: usize| -> Vec<(i32, i32)> {
+        array.dims[from..].iter().map(|dim| (dim.len, dim.lower)).collect()
+    };
+    let mut dims = a.dims.clone();
+    match (a.dims.len(), b.dims.len()) {
+        (x, y) if x == y => {
+            if lengths(&a, 1) != lengths(&b, 1) {
+                return incompatible(
+                    "Arrays with differing element dimensions are not compatible for concatenation.",
+                );
+            }
+            dims[0].len += b.dims[0].len;
+        }
+        (x, y) if x == y + 1 => {
+            if lengths(&a, 1) != lengths(&b, 0) {
+                return incompatible(
+                    "Arrays with differing dimensions are not compatible for concatenation.",
+                );
+            }
+            dims[0].len += 1;
+        }
+        (x, y) if x + 1 == y => {
+            if lengths(&a, 0) != lengths(&b, 1) {
+                return incompatible(
+                    "Arrays with differing dimensions are not compatible for concatenation.",
+                );
+            }
+            dims = b.dims.clone();
+            dims[0].len += 1;
+        }
+        (x, y) => {
+            return incompatible(&format!(
+                "Arrays of {x} and {y} dimensions are not compatible for concatenation."
+            ));
+        }
+    }
+    check_bounds(&dims)?;
+    let items = a.items.iter().chain(&b.items).cloned().collect();
+    Ok(Datum::Array(Arc::new(ArrayValue { element: a.element, dims, items })))
+}
+
+/// The dimension of that number from 1.
+fn dimension(args: &[Datum]) -> Result<Option<ArrayDim>> {
+    let array = array(&args[0])?;
+    let number = int4(&args[1])?;
+    Ok(usize::try_from(i64::from(number) - 1).ok().and_then(|at| array.dims.get(at)).copied())
+}
+
+fn position(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
+    if array.dims.len() > 1 {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "searching for elements in multidimensional arrays is not supported",
+        ));
+    }
+    let absent = args[1].is_null() && !array.items.iter().any(Datum::is_null);
+    if array.items.is_empty() || absent {
+        return Ok(Datum::Null);
+    }
+    let first = lower(array);
+    let start = match args.get(2) {
+        None => first,
+        Some(Datum::Null) => {
+            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "initial position must not be null"));
+        }
+        Some(start) => int4(start)?,
+    };
+    // The items come first: behind the last one there may be no further number.
+    let mut places = array.items.iter().zip(first..).filter(|(_, at)| *at >= start);
+    let found = places.find(|(item, _)| same(array.element, item, &args[1]));
+    Ok(found.map_or(Datum::Null, |(_, at)| Datum::Int4(at)))
+}
+
+fn positions(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
+    if array.dims.len() > 1 {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "searching for elements in multidimensional arrays is not supported",
+        ));
+    }
+    let places = array.items.iter().zip(lower(array)..);
+    let found = places.filter(|(item, _)| same(array.element, item, &args[1]));
+    Ok(Datum::array(Oid::INT4, found.map(|(_, at)| Datum::Int4(at)).collect()))
+}
+
+/// IS NOT DISTINCT FROM.
+fn same(element: Oid, a: &Datum, b: &Datum) -> bool {
+    a.is_null() == b.is_null() && compare(element, a, b).is_eq()
+}
+
+fn remove(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
+    if array.dims.len() > 1 {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "removing elements from multidimensional arrays is not supported",
+        ));
+    }
+    let kept: Vec<_> =
+        array.items.iter().filter(|item| !same(array.element, item, &args[1])).cloned().collect();
+    with_items(array, lower(array), kept)
+}
+
+fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
+    let swap = |item: &Datum| {
+        if same(array.element, item, &args[1]) { args[2].clone() } else { item.clone() }
+    };
+    let items = array.items.iter().map(swap).collect();
+    Ok(Datum::Array(Arc::new(ArrayValue { element: array.element, dims: array.dims.clone(), items })))
+}
+
+/// `array_to_string`: nulls are left out, or shown as the third argument.
+fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (Datum::Array(array), Datum::Text(delimiter)) = (&args[0], &args[1]) else { return Ok(Datum::Null) };
+    let null = match args.get(2) {
+        None | Some(Datum::Null) => None,
+        Some(shown) => Some(text(shown)?),
+    };
+    let io: Io<'_> = cx.io();
+    let shown = |item: &Datum| io.to_text(array.element, item).or_else(|| null.map(str::to_owned));
+    let parts: Vec<_> = array.items.iter().filter_map(shown).collect();
+    Ok(Datum::text(parts.join(delimiter)))
+}
+
+/// `string_to_array`: a null delimiter parts every character.
+pub(super) fn from_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Text(value) = &args[0] else { return Ok(Datum::Null) };
+    let null = match args.get(2) {
+        None | Some(Datum::Null) => None,
+        Some(null) => Some(text(null)?),
+    };
+    let parts: Vec<String> = match &args[1] {
+        _ if value.is_empty() => Vec::new(),
+        Datum::Null => value.chars().map(String::from).collect(),
+        delimiter => match text(delimiter)? {
+            "" => vec![value.to_string()],
+            delimiter => value.split(delimiter).map(str::to_owned).collect(),
+        },
+    };
+    let item = |part: String| if null == Some(part.as_str()) { Datum::Null } else { Datum::text(part) };
+    Ok(Datum::array(Oid::TEXT, parts.into_iter().map(item).collect()))
+}
+
+/// The numbers of `array_fill`'s second and third argument.
+fn numbers(value: &Datum, what: &str) -> Result<Vec<i32>> {
+    let null = |message: String| SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message);
+    let array = array(value)?;
+    if array.dims.len() > 1 {
+        return Err(wrong_subscripts().with_detail("Dimension array must be one dimensional."));
+    }
+    let number = |item: &Datum| {
+        if item.is_null() { Err(null(format!("{what} values cannot be null"))) } else { int4(item) }
+    };
+    array.items.iter().map(number).collect()
+}
+
+/// An array of one value, by its lengths and lower bounds.
+fn fill(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    if args[1..].iter().any(Datum::is_null) {
+        let message = "dimension array or low bound array cannot be null";
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+    }
+    let lengths = numbers(&args[1], "dimension")?;
+    let lowers = match args.get(2) {
+        Some(lowers) => numbers(lowers, "dimension")?,
+        None => vec![1; lengths.len()],
+    };
+    if lengths.len() > MAX_DIMS {
+        let message = format!(
+            "number of array dimensions ({}) exceeds the maximum allowed ({MAX_DIMS})",
+            lengths.len()
+        );
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    if lowers.len() != lengths.len() {
+        return Err(
+            wrong_subscripts().with_detail("Low bound array has different size than dimensions array.")
+        );
+    }
+    let element = cx.arg_type(0);
+    let total = lengths.iter().try_fold(1usize, |all, len| all.checked_mul(usize::try_from(*len).ok()?));
+    let total = total.ok_or_else(too_large)?;
+    check_made(i64::try_from(total).unwrap_or(i64::MAX))?;
+    if total == 0 || lengths.is_empty() {
+        return Ok(Datum::array(element, Vec::new()));
+    }
+    let dim = |(len, lower): (&i32, &i32)| ArrayDim { len: *len, lower: *lower };
+    let dims: Vec<ArrayDim> = lengths.iter().zip(&lowers).map(dim).collect();
+    check_bounds(&dims)?;
+    let items = vec![args[0].clone(); total];
+    Ok(Datum::Array(Arc::new(ArrayValue { element, dims: dims.into(), items })))
+}
+
+/// Without the last n elements of the first dimension.
+fn trim(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (array, n) = (array(&args[0])?, int4(&args[1])?);
+    let len = array.dims.first().map_or(0, |dim| dim.len);
+    if n < 0 || n > len {
+        let message = format!("number of elements to trim must be between 0 and {len}");
+        return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+    }
+    let mut dims = array.dims.clone();
+    let Some(first) = dims.first_mut().filter(|_| n < len) else {
+        return Ok(Datum::array(array.element, Vec::new()));
+    };
+    first.len -= n;
+    // A slice counts from 1 again.
+    dims.iter_mut().for_each(|dim| dim.lower = 1);
+    let kept = array.items.len() / len as usize * (len - n) as usize;
+    let items = array.items[..kept].to_vec();
+    Ok(Datum::Array(Arc::new(ArrayValue { element: array.element, dims, items })))
+}
+
+/// How many of the sorted thresholds a value has reached.
+fn width_bucket(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let thresholds = array(&args[1])?;
+    if thresholds.dims.len() > 1 {
+        let message = "thresholds must be one-dimensional array";
+        return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+    }
+    if thresholds.items.iter().any(Datum::is_null) {
+        let message = "thresholds array must not contain NULLs";
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+    }
+    let reached = |at: &Datum| compare(thresholds.element, &args[0], at).is_ge();
+    Ok(Datum::Int4(thresholds.items.partition_point(reached) as i32))
+}
+
+fn dims(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let array = array(&args[0])?;
+    if array.dims.is_empty() {
+        return Ok(Datum::Null);
+    }
+    let shown =
+        array.dims.iter().map(|d| format!("[{}:{}]", d.lower, i64::from(d.lower) + i64::from(d.len) - 1));
+    Ok(Datum::text(shown.collect::<String>()))
+}
+
+/// Whether every element of `b` is in `a`; nulls are in nothing.
+fn contains(a: &ArrayValue, b: &ArrayValue) -> bool {
+    let in_a = |wanted: &Datum| {
+        !wanted.is_null()
+            && a.items.iter().any(|item| !item.is_null() && compare(a.element, item, wanted).is_eq())
+    };
+    b.items.iter().all(in_a)
+}
+
+fn overlaps(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (a, b) = (array(&args[0])?, array(&args[1])?);
+    let found =
+        a.items.iter().filter(|item| !item.is_null()).any(|item| {
+            b.items.iter().any(|other| !other.is_null() && compare(a.element, item, other).is_eq())
+        });
+    Ok(Datum::Bool(found))
+}
+
+pub const TABLE: Table = &[
+    ("array_subscript_handler", store::store),
+    ("array_fill", fill),
+    ("array_fill_with_lower_bounds", fill),
+    ("trim_array", trim),
+    ("width_bucket_array", width_bucket),
+    ("array_append", append),
+    ("array_prepend", prepend),
+    ("array_cat", cat),
+    ("array_length", |_, args| Ok(dimension(args)?.map_or(Datum::Null, |dim| Datum::Int4(dim.len)))),
+    ("array_lower", |_, args| Ok(dimension(args)?.map_or(Datum::Null, |dim| Datum::Int4(dim.lower)))),
+    ("array_upper", |_, args| {
+        Ok(dimension(args)?.map_or(Datum::Null, |dim| Datum::Int4(dim.lower + dim.len - 1)))
+    }),
+    ("array_ndims", |_, args| {
+        let dims = array(&args[0])?.dims.len() as i32;
+        Ok(if dims == 0 { Datum::Null } else { Datum::Int4(dims) })
+    }),
+    ("array_dims", dims),
+    ("array_cardinality", |_, args| Ok(Datum::Int4(array(&args[0])?.items.len() as i32))),
+    ("array_position", position),
+    ("array_position_start", position),
+    ("array_positions", positions),
+    ("array_remove", remove),
+    ("array_replace", replace),
+    ("array_to_text", to_text),
+    ("array_to_text_null", to_text),
+    ("text_to_array", from_text),
+    ("text_to_array_null", from_text),
+    ("arraycontains", |_, args| Ok(Datum::Bool(contains(&*array(&args[0])?, &*array(&args[1])?)))),
+    ("arraycontained", |_, args| Ok(Datum::Bool(contains(&*array(&args[1])?, &*array(&args[0])?)))),
+    ("arrayoverlap", overlaps),
+];

@@ -1,0 +1,62 @@
+//! What a kernel knows beside its arguments. Session and catalog stay behind `Caller`.
+
+use super::random::Random;
+use sql_types::types::format::OutputFormat;
+use sql_types::types::{Datum, Io, TypeLookup, TypeRef};
+use sql_types::{Oid, Result};
+
+/// A scalar function. The caller answers NULL for a strict function with a NULL argument, so such
+/// a kernel never sees one.
+pub type ScalarFn = fn(&KernelContext<'_>, &[Datum]) -> Result<Datum>;
+
+/// A family's table: PostgreSQL's internal function name and the kernel.
+pub(crate) type Table = &'static [(&'static str, ScalarFn)];
+
+/// The statement that calls a kernel.
+pub trait Caller: TypeLookup {
+    /// `now()`, in microseconds since 2000-01-01 UTC.
+    fn transaction_start(&self) -> i64;
+
+    /// `statement_timestamp()`, in the same unit.
+    fn statement_start(&self) -> i64;
+
+    /// A setting by its lower-case name.
+    fn setting(&self, name: &str) -> Option<&str>;
+
+    /// Changes a setting for the session, when the statement ends.
+    fn set(&self, name: &str, value: String);
+
+    /// The session's generator.
+    fn random(&self) -> &Random;
+
+    /// The locale of a collation of the user; the inner `None`: it goes by bytes.
+    fn collation_locale(&self, collation: Oid) -> Option<Option<&str>>;
+
+    /// The rows of a query, each a record.
+    fn query(&self, text: &str) -> Result<Vec<Datum>>;
+}
+
+/// One call.
+#[derive(Clone, Copy)]
+pub struct KernelContext<'a> {
+    pub caller: &'a dyn Caller,
+    pub fmt: &'a OutputFormat,
+    /// The actual types of the arguments, for functions over `any` and `anyelement`.
+    pub args: &'a [Oid],
+    /// The actual result type.
+    pub result: Oid,
+    /// The columns that FROM makes of the row that a function answers; empty elsewhere.
+    pub columns: &'a [(String, TypeRef)],
+}
+
+impl KernelContext<'_> {
+    /// Reads and prints values under the caller's settings and catalog.
+    pub fn io(&self) -> Io<'_> {
+        Io { fmt: self.fmt, lookup: self.caller, now: Some(self.caller.transaction_start()) }
+    }
+
+    /// The actual type of an argument; `unknown` when the caller gave none.
+    pub fn arg_type(&self, at: usize) -> Oid {
+        self.args.get(at).copied().unwrap_or(Oid::UNKNOWN)
+    }
+}

@@ -1,0 +1,142 @@
+//! Arithmetic of intervals, whose months, days and time do not convert into each other by themselves.
+
+use super::out_of_range;
+use crate::Table;
+use crate::args::{self, division_by_zero, interval};
+use sql_types::Result;
+use sql_types::types::datetime::MICROS_PER_DAY;
+use sql_types::types::{Datum, Interval};
+
+pub(super) fn negated(value: Interval) -> Result<Interval> {
+    let fields = (value.months.checked_neg(), value.days.checked_neg(), value.micros.checked_neg());
+    match fields {
+        (Some(months), Some(days), Some(micros)) => Ok(Interval { months, days, micros }),
+        _ => Err(out_of_range("interval")),
+    }
+}
+
+/// The sum of two intervals, field by field.
+pub(crate) fn add_intervals(a: Interval, b: Interval) -> Result<Interval> {
+    let fields = (a.months.checked_add(b.months), a.days.checked_add(b.days), a.micros.checked_add(b.micros));
+    match fields {
+        (Some(months), Some(days), Some(micros)) => Ok(Interval { months, days, micros }),
+        _ => Err(out_of_range("interval")),
+    }
+}
+
+/// Six digits after the point.
+fn round6(value: f64) -> f64 {
+    (value * 1e6).round_ties_even() / 1e6
+}
+
+/// Scales an interval; fractions of months become days, of days time.
+fn scale_interval(value: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> {
+    let fits = |value: f64| value.is_finite() && value.abs() < 2_147_483_648.0;
+    let (months, days) = (by(f64::from(value.months)), by(f64::from(value.days)));
+    if !fits(months) || !fits(days) {
+        return Err(out_of_range("interval"));
+    }
+    let whole_months = months.trunc();
+    let mut whole_days = days.trunc();
+    let month_days = round6((months - whole_months) * 30.0);
+    let mut seconds = round6((days - whole_days + month_days - month_days.trunc()) * 86_400.0);
+    if seconds.abs() >= 86_400.0 {
+        let extra = (seconds / 86_400.0).trunc();
+        whole_days += extra;
+        seconds -= extra * 86_400.0;
+    }
+    whole_days += month_days.trunc();
+    let micros = (by(value.micros as f64) + seconds * 1e6).round_ties_even();
+    if !fits(whole_days) || !micros.is_finite() || micros.abs() >= 9_223_372_036_854_775_808.0 {
+        return Err(out_of_range("interval"));
+    }
+    Ok(Interval { months: whole_months as i32, days: whole_days as i32, micros: micros as i64 })
+}
+
+/// The difference of two intervals, field by field.
+pub(crate) fn subtract_intervals(a: Interval, b: Interval) -> Result<Interval> {
+    add_intervals(a, negated(b)?)
+}
+
+/// An interval times a number.
+pub(crate) fn multiply_interval(value: Interval, by: f64) -> Result<Interval> {
+    scale_interval(value, |field| field * by)
+}
+
+/// An interval divided by a number.
+pub(crate) fn divide_interval(value: Interval, by: f64) -> Result<Interval> {
+    if by == 0.0 {
+        return Err(division_by_zero());
+    }
+    scale_interval(value, |field| field / by)
+}
+
+fn justify_hours(value: Interval) -> Result<Interval> {
+    let mut days = i64::from(value.days) + value.micros / MICROS_PER_DAY;
+    let mut micros = value.micros % MICROS_PER_DAY;
+    if days > 0 && micros < 0 {
+        micros += MICROS_PER_DAY;
+        days -= 1;
+    } else if days < 0 && micros > 0 {
+        micros -= MICROS_PER_DAY;
+        days += 1;
+    }
+    Ok(Interval { days: i32::try_from(days).map_err(|_| out_of_range("interval"))?, micros, ..value })
+}
+
+fn justify_days(value: Interval) -> Result<Interval> {
+    let mut months = i64::from(value.months) + i64::from(value.days / 30);
+    let mut days = value.days % 30;
+    if months > 0 && days < 0 {
+        days += 30;
+        months -= 1;
+    } else if months < 0 && days > 0 {
+        days -= 30;
+        months += 1;
+    }
+    Ok(Interval { months: i32::try_from(months).map_err(|_| out_of_range("interval"))?, days, ..value })
+}
+
+/// Both at once: 30 days are a month and 24 hours a day, and all parts get one sign.
+fn justify_interval(value: Interval) -> Result<Interval> {
+    // The days are brought near the months first, so that the sum of both steps cannot overflow between them.
+    let value = justify_hours(value)?;
+    let mut value = justify_days(value)?;
+    if value.months > 0 && (value.days < 0 || (value.days == 0 && value.micros < 0)) {
+        value.days += 30;
+        value.months -= 1;
+    } else if value.months < 0 && (value.days > 0 || (value.days == 0 && value.micros > 0)) {
+        value.days -= 30;
+        value.months += 1;
+    }
+    if value.days > 0 && value.micros < 0 {
+        value.micros += MICROS_PER_DAY;
+        value.days -= 1;
+    } else if value.days < 0 && value.micros > 0 {
+        value.micros -= MICROS_PER_DAY;
+        value.days += 1;
+    }
+    Ok(value)
+}
+
+pub(super) const TABLE: Table = &[
+    ("interval_pl", |_, args| Ok(Datum::Interval(add_intervals(interval(&args[0])?, interval(&args[1])?)?))),
+    ("interval_mi", |_, args| {
+        Ok(Datum::Interval(add_intervals(interval(&args[0])?, negated(interval(&args[1])?)?)?))
+    }),
+    ("interval_um", |_, args| Ok(Datum::Interval(negated(interval(&args[0])?)?))),
+    ("interval_mul", |_, args| {
+        let by = args::float8(&args[1])?;
+        Ok(Datum::Interval(scale_interval(interval(&args[0])?, |field| field * by)?))
+    }),
+    ("mul_d_interval", |_, args| {
+        let by = args::float8(&args[0])?;
+        Ok(Datum::Interval(scale_interval(interval(&args[1])?, |field| field * by)?))
+    }),
+    ("interval_div", |_, args| {
+        Ok(Datum::Interval(divide_interval(interval(&args[0])?, args::float8(&args[1])?)?))
+    }),
+    ("interval_justify_hours", |_, args| Ok(Datum::Interval(justify_hours(interval(&args[0])?)?))),
+    ("interval_justify_days", |_, args| Ok(Datum::Interval(justify_days(interval(&args[0])?)?))),
+    ("interval_justify_interval", |_, args| Ok(Datum::Interval(justify_interval(interval(&args[0])?)?))),
+];

@@ -1,0 +1,333 @@
+//! SQL values as JSON: `to_json`, the builders, the aggregates' answers.
+
+use super::{stored, text_of};
+use crate::args::{self, array, boolean, invalid, text};
+use crate::{KernelContext, Table, hstore};
+use sql_types::types::format::{DateStyle, OutputFormat};
+use sql_types::types::json::{self, Json};
+use sql_types::types::{ArrayValue, Datum, Io, Numeric, jsonb, range};
+use sql_types::{Oid, Result, SqlError, SqlState};
+
+/// A SQL value as JSON, as `to_jsonb` makes it.
+fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<Json> {
+    let io = cx.io();
+    Ok(match value {
+        Datum::Null => Json::Null,
+        Datum::Bool(value) => Json::Bool(*value),
+        Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_) if ty != Oid::MONEY => {
+            Json::Number(Numeric::from_i64(args::integer(value)?))
+        }
+        Datum::Numeric(number) if number.is_finite() => Json::Number(number.clone()),
+        Datum::Float4(_) | Datum::Float8(_) => {
+            let shown = io.to_text(ty, value).unwrap_or_default();
+            match Numeric::parse(&shown) {
+                Ok(number) if number.is_finite() => Json::Number(number),
+                _ => Json::String(shown),
+            }
+        }
+        Datum::Text(text) if ty == Oid::JSON => jsonb::canonical(json::parse(text)?)?,
+        // Types of extensions that have a cast to json go by it.
+        value if ty == Oid::HSTORE => jsonb::canonical(json::parse(text(&hstore::to_json(value, false))?)?)?,
+        Datum::Bytes(bytes) if ty == Oid::JSONB => jsonb::decode(bytes),
+        Datum::Array(array) if !range::is_multirange(ty) => nested(cx, array, 0, &mut array.items.iter())?,
+        Datum::Record(fields) => {
+            let member = |(at, (ty, value)): (usize, &(Oid, Datum))| {
+                Ok((fields.name(at).to_string(), to_tree(cx, *ty, value)?))
+            };
+            Json::Object(jsonb::sort_members(fields.iter().enumerate().map(member).collect::<Result<_>>()?))
+        }
+        Datum::Date(_) | Datum::Timestamp(_) => Json::String(iso(cx, ty, value)),
+        _ => Json::String(io.to_text(ty, value).unwrap_or_default()),
+    })
+}
+
+/// An array's dimension as a JSON array of the next one.
+fn nested(
+    cx: &KernelContext<'_>,
+    array: &ArrayValue,
+    depth: usize,
+    items: &mut std::slice::Iter<'_, Datum>,
+) -> Result<Json> {
+    let mut out = Vec::new();
+    for _ in 0..array.dims.get(depth).map_or(0, |dim| dim.len) {
+        if depth + 1 < array.dims.len() {
+            out.push(nested(cx, array, depth + 1, items)?);
+        } else if let Some(item) = items.next() {
+            out.push(to_tree(cx, array.element, item)?);
+        }
+    }
+    Ok(Json::Array(out))
+}
+
+/// Dates and timestamps in ISO 8601 with a `T`, whatever the session's DateStyle.
+pub(crate) fn iso(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> String {
+    let fmt = OutputFormat { date_style: DateStyle::Iso, ..cx.fmt.clone() };
+    let shown = Io::new(&fmt).to_text(ty, value).unwrap_or_default();
+    let mut shown = shown.replacen(' ', "T", usize::from(matches!(value, Datum::Timestamp(_))));
+    // A whole-hour offset is written with its minutes.
+    let short = ty == Oid::TIMESTAMPTZ
+        && shown.len() > 3
+        && shown.as_bytes().get(shown.len() - 3).is_some_and(|b| matches!(b, b'+' | b'-'));
+    if short {
+        let era = shown.strip_suffix(" BC").map(str::len);
+        shown.insert_str(era.unwrap_or(shown.len()), ":00");
+    }
+    shown
+}
+
+/// What stands between the members of the outermost value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Layout {
+    Plain,
+    Lines,
+}
+
+impl Layout {
+    fn comma(self) -> &'static [u8] {
+        if self == Layout::Lines { b",\n " } else { b"," }
+    }
+}
+
+/// A SQL value as JSON text, as `to_json` writes it.
+fn write(cx: &KernelContext<'_>, ty: Oid, value: &Datum, layout: Layout, out: &mut Vec<u8>) -> Result<()> {
+    match value {
+        Datum::Text(text) if ty == Oid::JSON => out.extend_from_slice(text.as_bytes()),
+        value if ty == Oid::HSTORE => {
+            out.extend_from_slice(text(&hstore::to_json(value, false))?.as_bytes());
+        }
+        Datum::Bytes(bytes) if ty == Oid::JSONB => jsonb::print(&jsonb::decode(bytes), out),
+        Datum::Float4(_) | Datum::Float8(_) | Datum::Numeric(_) => {
+            let shown = cx.io().to_text(ty, value).unwrap_or_default();
+            let number = shown.bytes().any(|b| b.is_ascii_digit());
+            if number { out.extend_from_slice(shown.as_bytes()) } else { json::quote(&shown, out) }
+        }
+        Datum::Array(array) if !range::is_multirange(ty) => {
+            write_nested(cx, array, 0, &mut array.items.iter(), layout, out)?;
+        }
+        Datum::Record(fields) => {
+            out.push(b'{');
+            for (at, (ty, value)) in fields.iter().enumerate() {
+                if at > 0 {
+                    out.extend_from_slice(layout.comma());
+                }
+                json::quote(&fields.name(at), out);
+                out.push(b':');
+                write(cx, *ty, value, Layout::Plain, out)?;
+            }
+            out.push(b'}');
+        }
+        value => jsonb::print(&to_tree(cx, ty, value)?, out),
+    }
+    Ok(())
+}
+
+fn write_nested(
+    cx: &KernelContext<'_>,
+    array: &ArrayValue,
+    depth: usize,
+    items: &mut std::slice::Iter<'_, Datum>,
+    layout: Layout,
+    out: &mut Vec<u8>,
+) -> Result<()> {
+    out.push(b'[');
+    for at in 0..array.dims.get(depth).map_or(0, |dim| dim.len) {
+        if at > 0 {
+            out.extend_from_slice(layout.comma());
+        }
+        if depth + 1 < array.dims.len() {
+            write_nested(cx, array, depth + 1, items, Layout::Plain, out)?;
+        } else if let Some(item) = items.next() {
+            write(cx, array.element, item, Layout::Plain, out)?;
+        }
+    }
+    out.push(b']');
+    Ok(())
+}
+
+/// json_agg and jsonb_agg over collected rows of the first argument's type.
+pub(crate) fn list(cx: &KernelContext<'_>, rows: &[Datum], binary: bool) -> Result<Datum> {
+    let ty = cx.arg_type(0);
+    if binary {
+        let items = rows.iter().map(|row| to_tree(cx, ty, row)).collect::<Result<_>>()?;
+        return stored(&Json::Array(items));
+    }
+    let mut out = vec![b'['];
+    for (at, row) in rows.iter().enumerate() {
+        if at > 0 {
+            // Rows and arrays stand in lines of their own.
+            let structured = matches!(row, Datum::Array(_) | Datum::Record(_));
+            out.extend_from_slice(if structured { b", \n " } else { b", " });
+        }
+        write(cx, ty, row, Layout::Plain, &mut out)?;
+    }
+    out.push(b']');
+    Ok(text_of(out))
+}
+
+/// json_object_agg and jsonb_object_agg over collected (key, value) pairs.
+pub(crate) fn object(cx: &KernelContext<'_>, rows: &[Datum], binary: bool) -> Result<Datum> {
+    let types = [cx.arg_type(0), cx.arg_type(1)];
+    build_object(cx, rows, &|at| types[at % 2], binary, "{ ", " }", "field name must not be null")
+}
+
+fn build_object(
+    cx: &KernelContext<'_>,
+    values: &[Datum],
+    ty: &dyn Fn(usize) -> Oid,
+    binary: bool,
+    open: &str,
+    close: &str,
+    null_key: &str,
+) -> Result<Datum> {
+    let mut out = open.as_bytes().to_vec();
+    let mut members = Vec::new();
+    for (at, pair) in values.chunks(2).enumerate() {
+        let [key, value] = pair else {
+            return Err(invalid("argument list must have even number of elements"));
+        };
+        if matches!(key, Datum::Array(_) | Datum::Record(_)) || matches!(ty(at * 2), Oid::JSON | Oid::JSONB) {
+            return Err(invalid("key value must be scalar, not array, composite, or json"));
+        }
+        let Some(key) = cx.io().to_text(ty(at * 2), key) else { return Err(invalid(null_key)) };
+        if binary {
+            members.push((key, to_tree(cx, ty(at * 2 + 1), value)?));
+            continue;
+        }
+        if at > 0 {
+            out.extend_from_slice(b", ");
+        }
+        json::quote(&key, &mut out);
+        out.extend_from_slice(b" : ");
+        write(cx, ty(at * 2 + 1), value, Layout::Plain, &mut out)?;
+    }
+    if binary {
+        return stored(&Json::Object(jsonb::sort_members(members)));
+    }
+    out.extend_from_slice(close.as_bytes());
+    Ok(text_of(out))
+}
+
+fn builder_object(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
+    if !args.len().is_multiple_of(2) {
+        let name = if binary { "jsonb_build_object()" } else { "json_build_object()" };
+        return Err(invalid("argument list must have even number of elements")
+            .with_hint(format!("The arguments of {name} must consist of alternating keys and values.")));
+    }
+    if let Some(at) = args.iter().step_by(2).position(Datum::is_null) {
+        let number = at * 2 + 1;
+        let message = match binary {
+            true => format!("argument {number}: key must not be null"),
+            false => format!("argument {number} cannot be null"),
+        };
+        let error = invalid(message);
+        return Err(if binary { error } else { error.with_hint("Object keys should be text.") });
+    }
+    build_object(cx, args, &|at| cx.arg_type(at), binary, "{", "}", "key must not be null")
+}
+
+fn builder_array(cx: &KernelContext<'_>, args: &[Datum], binary: bool) -> Result<Datum> {
+    if binary {
+        let items = args.iter().enumerate().map(|(at, value)| to_tree(cx, cx.arg_type(at), value));
+        return stored(&Json::Array(items.collect::<Result<_>>()?));
+    }
+    let mut out = vec![b'['];
+    for (at, value) in args.iter().enumerate() {
+        if at > 0 {
+            out.extend_from_slice(b", ");
+        }
+        write(cx, cx.arg_type(at), value, Layout::Plain, &mut out)?;
+    }
+    out.push(b']');
+    Ok(text_of(out))
+}
+
+/// A value on one line, or with its outermost members on lines of their own.
+fn to_json(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let lines = args.get(1).map(boolean).transpose()?.unwrap_or(false);
+    let mut out = Vec::new();
+    write(cx, cx.arg_type(0), &args[0], if lines { Layout::Lines } else { Layout::Plain }, &mut out)?;
+    Ok(text_of(out))
+}
+
+/// The keys and values of `json_object`: one list of both by turns, pairs, or two lists.
+fn text_pairs(args: &[Datum]) -> Result<Vec<(String, Option<String>)>> {
+    let wrong = |message: &str| SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message);
+    let owned =
+        |value: &Datum| if value.is_null() { Ok(None) } else { text(value).map(|t| Some(t.to_owned())) };
+    let first = array(&args[0])?;
+    let pairs: Vec<(&Datum, &Datum)> = match args.get(1) {
+        Some(second) => {
+            let second = array(second)?;
+            if first.dims.len() > 1 || first.dims.len() != second.dims.len() {
+                return Err(wrong("wrong number of array subscripts"));
+            }
+            if first.items.len() != second.items.len() {
+                return Err(wrong("mismatched array dimensions"));
+            }
+            return first
+                .items
+                .iter()
+                .zip(&second.items)
+                .map(|(key, value)| Ok((object_key(owned(key)?)?, owned(value)?)))
+                .collect();
+        }
+        None => match first.dims[..] {
+            [] => Vec::new(),
+            [one] if one.len % 2 != 0 => return Err(wrong("array must have even number of elements")),
+            [_] => first.items.chunks(2).map(|pair| (&pair[0], &pair[1])).collect(),
+            [_, two] if two.len != 2 => return Err(wrong("array must have two columns")),
+            [_, _] => first.items.chunks(2).map(|pair| (&pair[0], &pair[1])).collect(),
+            _ => return Err(wrong("wrong number of array subscripts")),
+        },
+    };
+    pairs.into_iter().map(|(key, value)| Ok((object_key(owned(key)?)?, owned(value)?))).collect()
+}
+
+fn object_key(key: Option<String>) -> Result<String> {
+    key.ok_or_else(|| {
+        SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key")
+    })
+}
+
+fn json_object(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let mut out = vec![b'{'];
+    for (at, (key, value)) in text_pairs(args)?.into_iter().enumerate() {
+        if at > 0 {
+            out.extend_from_slice(b", ");
+        }
+        json::quote(&key, &mut out);
+        out.extend_from_slice(b" : ");
+        match value {
+            Some(value) => json::quote(&value, &mut out),
+            None => out.extend_from_slice(b"null"),
+        }
+    }
+    out.push(b'}');
+    Ok(text_of(out))
+}
+
+fn jsonb_object(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let member = |(key, value): (String, Option<String>)| (key, value.map_or(Json::Null, Json::String));
+    stored(&Json::Object(jsonb::sort_members(text_pairs(args)?.into_iter().map(member).collect())))
+}
+
+pub(super) const TABLE: Table = &[
+    ("array_to_json", to_json),
+    ("array_to_json_pretty", to_json),
+    ("row_to_json", to_json),
+    ("row_to_json_pretty", to_json),
+    ("json_object", json_object),
+    ("json_object_two_arg", json_object),
+    ("jsonb_object", jsonb_object),
+    ("jsonb_object_two_arg", jsonb_object),
+    ("to_json", to_json),
+    ("to_jsonb", |cx, args| stored(&to_tree(cx, cx.arg_type(0), &args[0])?)),
+    ("json_build_object", |cx, args| builder_object(cx, args, false)),
+    ("json_build_object_noargs", |_, _| Ok(Datum::text("{}"))),
+    ("jsonb_build_object", |cx, args| builder_object(cx, args, true)),
+    ("jsonb_build_object_noargs", |_, _| stored(&Json::Object(Vec::new()))),
+    ("json_build_array", |cx, args| builder_array(cx, args, false)),
+    ("json_build_array_noargs", |_, _| Ok(Datum::text("[]"))),
+    ("jsonb_build_array", |cx, args| builder_array(cx, args, true)),
+    ("jsonb_build_array_noargs", |_, _| stored(&Json::Array(Vec::new()))),
+];

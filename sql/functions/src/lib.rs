@@ -1,0 +1,72 @@
+//! Kernels: what the built-in functions and operators compute, one scalar definition per function.
+//!
+//! A family's file holds its functions and a table of (PostgreSQL's internal name `prosrc`,
+//! kernel); the registry joins the names to `pg_proc`'s OIDs, so that one line serves every
+//! signature PostgreSQL implements with the same function. `lookup` does that, and holds the few that PostgreSQL
+//! writes in SQL. What stands in no table is not built: `scalar` answers `None`.
+//! A kernel knows its statement through `context` alone; what needs more is in the module `system` of the crate `sql`.
+//!
+//! - Numbers: `integer`, `float`, `trigonometry`, `numeric`, `money`; `size` for bytes.
+//! - Texts: `text`, `pattern` (LIKE), `regexp`, `format` (`to_char`, `to_date`), `textsearch`,
+//!   `collation` (order and case by language) over `locale`.
+//! - `datetime`, `array`, `range`, `json`, `xml`, `bit` (and bytes), `network`, `geometric`, `enums`,
+//!   `random`, `lsn`, `uuid`, `crypto`.
+//! - Of extensions: `citext`, `fuzzy`, `hstore`, `intarray`, `ltree`, `tablefunc`, `trigram`, `unaccent`, `vector`.
+//! - Of every type: `any`, `compare`, `distance`, `cast`, `hash`.
+//! - `set`: functions that return rows. `aggregate`: states of the aggregates.
+
+pub mod aggregate;
+pub mod any;
+pub mod args;
+pub mod array;
+mod bit;
+pub mod cast;
+mod citext;
+mod collation;
+pub mod compare;
+mod context;
+mod crypto;
+pub mod datetime;
+mod distance;
+mod enums;
+pub mod float;
+mod format;
+mod fuzzy;
+mod geometric;
+mod hash;
+mod hstore;
+mod intarray;
+pub mod integer;
+pub mod json;
+mod locale;
+pub mod lookup;
+mod lsn;
+mod ltree;
+mod money;
+mod network;
+pub mod numeric;
+pub mod pattern;
+pub mod random;
+mod range;
+mod regexp;
+pub mod set;
+mod size;
+mod tablefunc;
+pub mod text;
+mod textsearch;
+mod trigonometry;
+mod trigram;
+mod unaccent;
+mod uuid;
+mod vector;
+mod xml;
+
+pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
+pub use context::{Caller, KernelContext, ScalarFn};
+pub use locale::check_locale;
+pub use lookup::{by_oid, scalar, set_returning};
+
+use context::Table;
+
+#[cfg(test)]
+mod tests;

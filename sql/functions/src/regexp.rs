@@ -1,0 +1,380 @@
+//! Functions over regular expressions: the operators, `regexp_…`, `substring`, SIMILAR TO.
+
+use super::args::{int4, invalid, text};
+use super::set::{Rows, SetTable};
+use super::{KernelContext, Table};
+use sql_types::regex::{Flags, Regex, Span};
+use sql_types::types::Datum;
+use sql_types::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+/// A pattern with an options argument, where `g` is read apart.
+struct Options {
+    flags: Flags,
+    global: bool,
+}
+
+fn options(letters: &str) -> Result<Options> {
+    let mut found = Options { flags: Flags::default(), global: false };
+    for letter in letters.chars() {
+        match letter {
+            'g' => found.global = true,
+            letter if found.flags.set(letter) => {}
+            letter => return Err(invalid(format!("invalid regular expression option: \"{letter}\""))),
+        }
+    }
+    Ok(found)
+}
+
+/// Options of a function that gives one answer whatever the number of matches.
+fn options_without_global(letters: Option<&Datum>, function: &str) -> Result<Flags> {
+    let found = options(letters.map(text).transpose()?.unwrap_or(""))?;
+    if found.global {
+        return Err(invalid(format!("{function}() does not support the \"global\" option")));
+    }
+    Ok(found.flags)
+}
+
+fn matches(args: &[Datum], ignore_case: bool) -> Result<bool> {
+    Regex::compile(text(&args[1])?, Flags { ignore_case, ..Flags::default() })?.is_match(text(&args[0])?)
+}
+
+/// The matches of a text from a place on, left to right; an empty one moves the search by a character.
+struct Matches<'t> {
+    regex: Arc<Regex>,
+    text: &'t str,
+    next: Option<usize>,
+}
+
+type Groups = Vec<Option<Span>>;
+
+impl<'t> Matches<'t> {
+    fn new(regex: Arc<Regex>, text: &'t str, from: usize) -> Matches<'t> {
+        Matches { regex, text, next: (from <= text.len()).then_some(from) }
+    }
+}
+
+impl Iterator for Matches<'_> {
+    type Item = Result<(Span, Groups)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let groups = match self.regex.find_at(self.text, self.next?) {
+            Err(error) => return Some(Err(error)),
+            Ok(groups) => groups,
+        };
+        let Some((groups, whole)) = groups.and_then(|g| g[0].map(|whole| (g, whole))) else {
+            self.next = None;
+            return None;
+        };
+        let (start, end) = whole;
+        let step = if start == end { self.text[end..].chars().next().map(char::len_utf8) } else { Some(0) };
+        self.next = step.map(|step| end + step);
+        Some(Ok((whole, groups)))
+    }
+}
+
+/// The byte place of a character counted from 1; the length for one behind the end.
+fn place(text: &str, start: i32) -> usize {
+    let skipped = usize::try_from(start - 1).unwrap_or(0);
+    match text.char_indices().nth(skipped) {
+        Some((at, _)) => at,
+        None if text.chars().count() == skipped => text.len(),
+        None => text.len() + 1,
+    }
+}
+
+/// A number argument that has a least value.
+fn at_least(args: &[Datum], at: usize, least: i32, name: &str, default: i32) -> Result<i32> {
+    let value = args.get(at).map(int4).transpose()?.unwrap_or(default);
+    if value < least {
+        return Err(invalid(format!("invalid value for parameter \"{name}\": {value}")));
+    }
+    Ok(value)
+}
+
+/// The groups of a match as an array, or the whole match without groups.
+fn as_array(text: &str, groups: &Groups) -> Datum {
+    let shown = if groups.len() > 1 { &groups[1..] } else { &groups[..] };
+    Datum::array(Oid::TEXT, shown.iter().map(|span| part(text, *span)).collect())
+}
+
+fn part(text: &str, span: Option<Span>) -> Datum {
+    span.map_or(Datum::Null, |(from, to)| Datum::text(&text[from..to]))
+}
+
+/// `substring(text from pattern)`: the first group, or the whole match without one.
+fn substring(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let value = text(&args[0])?;
+    let regex = Regex::compile(text(&args[1])?, Flags::default())?;
+    let Some(groups) = regex.find_at(value, 0)? else { return Ok(Datum::Null) };
+    Ok(part(value, groups[usize::from(groups.len() > 1)]))
+}
+
+/// `substring(text similar pattern escape e)`.
+pub(super) fn substring_similar(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let pattern = similar(text(&args[1])?, Some(text(&args[2])?))?;
+    substring(cx, &[args[0].clone(), Datum::text(pattern)])
+}
+
+pub(super) fn regexp_match(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let flags = options_without_global(args.get(2), "regexp_match").map_err(|e| {
+        if e.message().contains("global") {
+            e.with_hint("Use the regexp_matches function instead.")
+        } else {
+            e
+        }
+    })?;
+    let value = text(&args[0])?;
+    let found = Regex::compile(text(&args[1])?, flags)?.find_at(value, 0)?;
+    Ok(found.map_or(Datum::Null, |groups| as_array(value, &groups)))
+}
+
+pub(super) fn regexp_matches(_: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
+    let options = options(args.get(2).map(text).transpose()?.unwrap_or(""))?;
+    let value = text(&args[0])?;
+    let found = Matches::new(Regex::compile(text(&args[1])?, options.flags)?, value, 0);
+    let limit = if options.global { usize::MAX } else { 1 };
+    let rows = found.take(limit).map(|found| Ok(as_array(value, &found?.1))).collect::<Result<Vec<_>>>()?;
+    Ok(super::set::rows(rows))
+}
+
+/// The parts between matches. An empty match splits only inside the text, and never right behind another match.
+pub(super) fn split(args: &[Datum], function: &str) -> Result<Vec<Datum>> {
+    let flags = options_without_global(args.get(2), function)?;
+    let value = text(&args[0])?;
+    let mut parts = Vec::new();
+    let mut from = 0;
+    for found in Matches::new(Regex::compile(text(&args[1])?, flags)?, value, 0) {
+        let ((start, end), _) = found?;
+        if start < value.len() && end > from {
+            parts.push(Datum::text(&value[from..start]));
+            from = end;
+        }
+    }
+    parts.push(Datum::text(&value[from..]));
+    Ok(parts)
+}
+
+fn count(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let start = at_least(args, 2, 1, "start", 1)?;
+    let flags = options_without_global(args.get(3), "regexp_count")?;
+    let value = text(&args[0])?;
+    let mut count = 0;
+    for found in Matches::new(Regex::compile(text(&args[1])?, flags)?, value, place(value, start)) {
+        found?;
+        count += 1;
+    }
+    Ok(Datum::Int4(count))
+}
+
+/// The n-th match from `start`; the span of a group, or of the whole for group 0.
+fn nth(regex: &Arc<Regex>, value: &str, start: i32, n: i32, group: i32) -> Result<Option<Span>> {
+    let mut found = Matches::new(regex.clone(), value, place(value, start));
+    let Some((whole, groups)) = found.nth(n as usize - 1).transpose()? else { return Ok(None) };
+    // A pattern without groups counts as one.
+    if group == 1 && groups.len() == 1 {
+        return Ok(Some(whole));
+    }
+    Ok(groups.get(group as usize).copied().flatten())
+}
+
+fn instr(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let start = at_least(args, 2, 1, "start", 1)?;
+    let n = at_least(args, 3, 1, "n", 1)?;
+    let end = at_least(args, 4, 0, "endoption", 0)?;
+    if end > 1 {
+        return Err(invalid(format!("invalid value for parameter \"endoption\": {end}")));
+    }
+    let group = at_least(args, 6, 0, "subexpr", 0)?;
+    let flags = options_without_global(args.get(5), "regexp_instr")?;
+    let value = text(&args[0])?;
+    let span = nth(&Regex::compile(text(&args[1])?, flags)?, value, start, n, group)?;
+    Ok(Datum::Int4(
+        span.map_or(0, |(from, to)| value[..if end == 1 { to } else { from }].chars().count() as i32 + 1),
+    ))
+}
+
+fn substr(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let start = at_least(args, 2, 1, "start", 1)?;
+    let n = at_least(args, 3, 1, "n", 1)?;
+    let group = at_least(args, 5, 0, "subexpr", 0)?;
+    let flags = options_without_global(args.get(4), "regexp_substr")?;
+    let value = text(&args[0])?;
+    Ok(part(value, nth(&Regex::compile(text(&args[1])?, flags)?, value, start, n, group)?))
+}
+
+fn like(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let flags = options_without_global(args.get(2), "regexp_like")?;
+    Regex::compile(text(&args[1])?, flags)?.is_match(text(&args[0])?).map(Datum::Bool)
+}
+
+pub(super) fn replace_with_options(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let letters = args.get(3).map(text).transpose()?.unwrap_or("");
+    if letters.starts_with(|c: char| c.is_ascii_digit()) {
+        return Err(invalid(format!("invalid regular expression option: \"{}\"", &letters[..1])).with_hint(
+            "If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.",
+        ));
+    }
+    let options = options(letters)?;
+    replace(args, 1, if options.global { 0 } else { 1 }, options.flags)
+}
+
+/// `regexp_replace(text, pattern, replacement, start [, n [, flags]])`; n = 0 replaces every match.
+fn replace_from(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let start = at_least(args, 3, 1, "start", 1)?;
+    let n = at_least(args, 4, 0, "n", 1)?;
+    let options = options(args.get(5).map(text).transpose()?.unwrap_or(""))?;
+    replace(args, start, n, options.flags)
+}
+
+fn replace(args: &[Datum], start: i32, n: i32, flags: Flags) -> Result<Datum> {
+    let (value, replacement) = (text(&args[0])?, text(&args[2])?);
+    let found = Matches::new(Regex::compile(text(&args[1])?, flags)?, value, place(value, start));
+    let skipped = usize::try_from(n - 1).unwrap_or(0);
+    let limit = if n == 0 { usize::MAX } else { 1 };
+    let mut out = String::new();
+    let mut from = 0;
+    for found in found.skip(skipped).take(limit) {
+        let ((start, end), groups) = found?;
+        out.push_str(&value[from..start]);
+        put_replacement(&mut out, replacement, value, &groups);
+        from = end;
+    }
+    out.push_str(&value[from..]);
+    Ok(Datum::text(out))
+}
+
+/// `\1` to `\9` are groups, `\&` the whole match, `\\` a backslash.
+fn put_replacement(out: &mut String, replacement: &str, value: &str, groups: &Groups) {
+    let mut chars = replacement.chars().peekable();
+    while let Some(c) = chars.next() {
+        let next = chars.peek().copied();
+        let group = match (c, next) {
+            ('\\', Some('&')) => Some(0),
+            ('\\', Some(digit @ '1'..='9')) => Some(digit as usize - '0' as usize),
+            _ => None,
+        };
+        if let Some(group) = group {
+            chars.next();
+            out.push_str(groups.get(group).copied().flatten().map_or("", |(from, to)| &value[from..to]));
+        } else {
+            out.push(c);
+            if (c, next) == ('\\', Some('\\')) {
+                chars.next();
+            }
+        }
+    }
+}
+
+/// A SIMILAR TO pattern as a regular expression. Without an escape nothing escapes.
+fn similar(pattern: &str, escape: Option<&str>) -> Result<String> {
+    let mut chars = escape.unwrap_or("\\").chars();
+    let (escape, None) = (chars.next(), chars.next()) else {
+        return Err(SqlError::new(SqlState::INVALID_ESCAPE_SEQUENCE, "invalid escape string")
+            .with_hint("Escape string must be empty or one character."));
+    };
+    let mut out = String::from("^(?:");
+    let (mut escaped, mut in_class, mut quotes) = (false, false, 0);
+    for c in pattern.chars() {
+        match c {
+            '"' if escaped && !in_class => {
+                // `e"` parts the pattern in three: the middle one is what `substring` hands out.
+                out.push_str(match quotes {
+                    0 => "){1,1}?(",
+                    1 => "){1,1}(?:",
+                    _ => {
+                        return Err(SqlError::new(
+                            SqlState::INVALID_USE_OF_ESCAPE_CHARACTER,
+                            "SQL regular expression may not contain more than two escape-double-quote separators",
+                        ));
+                    }
+                });
+                quotes += 1;
+                escaped = false;
+            }
+            c if escaped => {
+                out.extend(['\\', c]);
+                escaped = false;
+            }
+            c if Some(c) == escape => escaped = true,
+            c if in_class => {
+                if c == '\\' {
+                    out.push('\\');
+                }
+                out.push(c);
+                in_class = c != ']';
+            }
+            '[' => {
+                out.push('[');
+                in_class = true;
+            }
+            '%' => out.push_str(".*"),
+            '_' => out.push('.'),
+            '(' => out.push_str("(?:"),
+            '\\' | '.' | '^' | '$' => out.extend(['\\', c]),
+            c => out.push(c),
+        }
+    }
+    out.push_str(")$");
+    Ok(out)
+}
+
+fn similar_to_escape(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    Ok(Datum::text(similar(text(&args[0])?, args.get(1).map(text).transpose()?)?))
+}
+
+/// The older function: a null escape means a backslash.
+fn similar_escape(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Text(pattern) = &args[0] else { return Ok(Datum::Null) };
+    let escape = if args[1].is_null() { None } else { Some(text(&args[1])?) };
+    Ok(Datum::text(similar(pattern, escape)?))
+}
+
+pub(crate) const TABLE: Table = &[
+    ("textregexeq", |_, args| matches(args, false).map(Datum::Bool)),
+    ("textregexne", |_, args| matches(args, false).map(|found| Datum::Bool(!found))),
+    ("texticregexeq", |_, args| matches(args, true).map(Datum::Bool)),
+    ("texticregexne", |_, args| matches(args, true).map(|found| Datum::Bool(!found))),
+    ("nameregexeq", |_, args| matches(args, false).map(Datum::Bool)),
+    ("nameregexne", |_, args| matches(args, false).map(|found| Datum::Bool(!found))),
+    ("nameicregexeq", |_, args| matches(args, true).map(Datum::Bool)),
+    ("nameicregexne", |_, args| matches(args, true).map(|found| Datum::Bool(!found))),
+    ("textregexsubstr", substring),
+    ("textregexreplace_noopt", replace_with_options),
+    ("textregexreplace", replace_with_options),
+    ("textregexreplace_extended", replace_from),
+    ("textregexreplace_extended_no_flags", replace_from),
+    ("textregexreplace_extended_no_n", replace_from),
+    ("regexp_match", regexp_match),
+    ("regexp_match_no_flags", regexp_match),
+    ("regexp_split_to_array", |_, args| Ok(Datum::array(Oid::TEXT, split(args, "regexp_split_to_array")?))),
+    ("regexp_split_to_array_no_flags", |_, args| {
+        Ok(Datum::array(Oid::TEXT, split(args, "regexp_split_to_array")?))
+    }),
+    ("regexp_count", count),
+    ("regexp_count_no_flags", count),
+    ("regexp_count_no_start", count),
+    ("regexp_instr", instr),
+    ("regexp_instr_no_subexpr", instr),
+    ("regexp_instr_no_flags", instr),
+    ("regexp_instr_no_endoption", instr),
+    ("regexp_instr_no_n", instr),
+    ("regexp_instr_no_start", instr),
+    ("regexp_like", like),
+    ("regexp_like_no_flags", like),
+    ("regexp_substr", substr),
+    ("regexp_substr_no_subexpr", substr),
+    ("regexp_substr_no_flags", substr),
+    ("regexp_substr_no_n", substr),
+    ("regexp_substr_no_start", substr),
+    ("similar_to_escape_1", similar_to_escape),
+    ("similar_to_escape_2", similar_to_escape),
+    ("similar_escape", similar_escape),
+];
+
+pub(crate) const SETS: SetTable = &[
+    ("regexp_matches", regexp_matches),
+    ("regexp_matches_no_flags", regexp_matches),
+    ("regexp_split_to_table", |_, args| Ok(super::set::rows(split(args, "regexp_split_to_table")?))),
+    ("regexp_split_to_table_no_flags", |_, args| Ok(super::set::rows(split(args, "regexp_split_to_table")?))),
+];

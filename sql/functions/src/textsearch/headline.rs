@@ -1,0 +1,264 @@
+//! `ts_headline`: the part of a text that fits a query best, with the query's words marked.
+//!
+//! The text is cut into pieces; `options` says how much is shown. Without fragments the best stretch around one cover
+//! of the query is taken, with them several short ones (`fragments`).
+
+mod fragments;
+mod options;
+
+use super::document::{Class, pieces};
+use super::matching::matches;
+use super::{Config, configured};
+use crate::KernelContext;
+use crate::args::text;
+use options::Options;
+use sql_types::Result;
+use sql_types::types::Datum;
+use sql_types::types::textsearch::query::of;
+use sql_types::types::textsearch::vector::LAST_POSITION;
+use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
+
+/// A piece of the text. One that means several words of the query stands several times, all but the first `repeated`.
+struct Piece<'t> {
+    text: &'t str,
+    class: Class,
+    /// What it was searched for as, when the query has it.
+    found: Option<Lexeme>,
+    repeated: bool,
+    shown: bool,
+}
+
+impl Piece<'_> {
+    /// Blanks, markup, and what is shown by its parts.
+    fn is_no_word(&self) -> bool {
+        matches!(self.class, Class::Space | Class::Markup | Class::Whole { .. })
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.found.is_some() && !self.repeated
+    }
+
+    /// Whether a headline should not end here.
+    fn is_bad_end(&self, short: usize) -> bool {
+        let no_end = self.is_no_word() || matches!(self.class, Class::Number | Class::Ignored);
+        (no_end || self.text.len() <= short) && !self.is_wanted()
+    }
+}
+
+struct Headline<'t> {
+    pieces: Vec<Piece<'t>>,
+    query: Option<Query>,
+    options: Options,
+}
+
+/// The words of a query without their weights, which do not count here.
+fn plain(query: &Query) -> Query {
+    let both = |a: &Query, b: &Query| (Box::new(plain(a)), Box::new(plain(b)));
+    match query {
+        Query::Word { word, prefix, .. } => Query::Word { word: word.clone(), prefix: *prefix, weights: 0 },
+        Query::Not(inner) => Query::Not(Box::new(plain(inner))),
+        Query::And(a, b) => {
+            let (a, b) = both(a, b);
+            Query::And(a, b)
+        }
+        Query::Or(a, b) => {
+            let (a, b) = both(a, b);
+            Query::Or(a, b)
+        }
+        Query::Phrase(a, b, distance) => {
+            let (a, b) = both(a, b);
+            Query::Phrase(a, b, *distance)
+        }
+    }
+}
+
+/// How many words of a query a lexeme is.
+fn uses(query: &Query, lexeme: &str) -> usize {
+    match query {
+        Query::Word { word, prefix: true, .. } => usize::from(lexeme.starts_with(word.as_str())),
+        Query::Word { word, .. } => usize::from(lexeme == word),
+        Query::Not(inner) => uses(inner, lexeme),
+        Query::And(a, b) | Query::Or(a, b) | Query::Phrase(a, b, _) => uses(a, lexeme) + uses(b, lexeme),
+    }
+}
+
+fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<Piece<'t>> {
+    let (mut cut, mut place) = (Vec::new(), 0_usize);
+    for token in pieces(text) {
+        let piece =
+            |found, repeated| Piece { text: token.text, class: token.class, found, repeated, shown: false };
+        if matches!(token.class, Class::Space | Class::Markup | Class::Ignored) {
+            cut.push(piece(None, false));
+            continue;
+        }
+        place += 1;
+        let word = config.lexeme(&token);
+        let count = query.zip(word.as_deref()).map_or(0, |(query, word)| uses(query, word));
+        let at = place.min(LAST_POSITION.into()) as u16;
+        let found = word
+            .filter(|_| count > 0)
+            .map(|word| Lexeme { word, positions: vec![Position { at, weight: 0 }] });
+        cut.push(piece(found.clone(), false));
+        (1..count).for_each(|_| cut.push(piece(found.clone(), true)));
+    }
+    cut
+}
+
+impl Headline<'_> {
+    /// The first shortest stretch from `from` on that satisfies the query.
+    fn cover(&self, from: usize, longest: usize) -> Option<(usize, usize)> {
+        let query = self.query.as_ref()?;
+        let wanted = |from: usize| (from..self.pieces.len()).find(|at| self.pieces[*at].found.is_some());
+        let mut first = wanted(from);
+        while let Some(start) = first {
+            let mut last = Some(start);
+            while let Some(end) = last.filter(|end| *end == start || end - start < longest) {
+                let found = self.pieces[start..=end].iter().filter_map(|piece| piece.found.clone());
+                if matches(&Vector::new(found.collect()), query) {
+                    return Some((start, end));
+                }
+                last = wanted(end + 1);
+            }
+            first = wanted(start + 1);
+        }
+        None
+    }
+
+    fn show(&mut self, first: usize, last: usize) {
+        self.pieces[first..=last].iter_mut().for_each(|piece| piece.shown = true);
+    }
+
+    /// The first words, where nothing fits the query.
+    fn show_beginning(&mut self) {
+        let (mut count, mut end) = (0, 0);
+        while end < self.pieces.len() && count < self.options.least {
+            count += usize::from(!self.pieces[end].is_no_word());
+            end += 1;
+        }
+        if end > 0 {
+            self.show(0, end - 1);
+        }
+    }
+
+    /// The best stretch around one cover.
+    fn show_best(&mut self) {
+        let mut best: Option<(bool, usize, bool, usize, usize)> = None;
+        let mut from = 0;
+        while let Some((first, last)) = self.cover(from, self.options.longest_cover()) {
+            let (start, end, wanted) = self.stretched(first, last);
+            let whole = start <= first && end >= last;
+            let good = !self.pieces[end].is_bad_end(self.options.short);
+            let better = best.is_none_or(|(known, count, ends_well, ..)| {
+                (whole, wanted) > (known, count) || (whole, wanted) == (known, count) && good && !ends_well
+            });
+            if better {
+                best = Some((whole, wanted, good, start, end));
+            }
+            from = first + 1;
+        }
+        match best {
+            Some((.., start, end)) => self.show(start, end),
+            None => self.show_beginning(),
+        }
+    }
+
+    /// A cover made longer or shorter until it has as many words as are asked for: start, end, words of the query.
+    fn stretched(&self, first: usize, last: usize) -> (usize, usize, usize) {
+        let Options { least, most, short, .. } = self.options;
+        let count = |at: usize| usize::from(!self.pieces[at].is_no_word());
+        let wanted = |at: usize| usize::from(self.pieces[at].is_wanted());
+        let (mut length, mut found, mut start, mut end) = (0, 0, first, first);
+        let mut at = first;
+        while at <= last && length < most {
+            length += count(at);
+            found += wanted(at);
+            end = at;
+            at += 1;
+        }
+        if length >= most {
+            // Back to a good end.
+            let mut at = at.min(last);
+            while length > least && at > first && self.pieces[at].is_bad_end(short) {
+                length -= count(at);
+                found -= wanted(at);
+                end = at - 1;
+                at -= 1;
+            }
+            return (start, end, found);
+        }
+        at -= 1;
+        while at < self.pieces.len() && length < most {
+            if at > last {
+                length += count(at);
+                found += wanted(at);
+            }
+            end = at;
+            if !self.pieces[at].is_bad_end(short) && length >= least {
+                break;
+            }
+            at += 1;
+        }
+        if length < least {
+            // The text has ended: more from before the cover.
+            start = 0;
+            for at in (0..first).rev() {
+                length += count(at);
+                found += wanted(at);
+                if length >= most || !self.pieces[at].is_bad_end(short) && length >= least {
+                    start = at;
+                    break;
+                }
+            }
+        }
+        (start, end, found)
+    }
+
+    fn print(&self) -> String {
+        let Options { open, close, delimiter, all, .. } = &self.options;
+        let (mut out, mut inside, mut fragments) = (String::new(), false, 0);
+        for piece in self.pieces.iter().filter(|piece| !piece.repeated) {
+            if !piece.shown {
+                inside = false;
+                continue;
+            }
+            if !inside {
+                inside = true;
+                fragments += 1;
+                if fragments > 1 {
+                    out.push_str(delimiter);
+                }
+            }
+            match piece.class {
+                Class::Markup if !all => out.push(' '),
+                Class::Whole { .. } => {}
+                _ if piece.found.is_some() => {
+                    [open.as_str(), piece.text, close].iter().for_each(|part| out.push_str(part))
+                }
+                _ => out.push_str(piece.text),
+            }
+        }
+        out
+    }
+}
+
+/// `ts_headline([config,] text, query [, options])`.
+pub(super) fn headline(cx: &KernelContext<'_>, args: &[Datum], has_options: bool) -> Result<Datum> {
+    let (args, options) = match args.split_last() {
+        Some((options, rest)) if has_options => (rest, text(options)?),
+        _ => (args, ""),
+    };
+    let Some((query, document)) = args.split_last() else { return Ok(Datum::Null) };
+    let (config, value) = configured(cx, document)?;
+    let query = of(query)?.map(|query| plain(&query));
+    let options = Options::read(options)?;
+    let pieces = cut(config, value, query.as_ref());
+    let mut headline = Headline { pieces, query, options };
+    if headline.options.fragments > 0 {
+        headline.show_fragments();
+    } else if !headline.options.all {
+        headline.show_best();
+    } else if let Some(last) = headline.pieces.len().checked_sub(1) {
+        headline.show(0, last);
+    }
+    Ok(Datum::text(headline.print()))
+}

@@ -1,0 +1,23 @@
+//! The names of functions of the user.
+
+use super::Names;
+use crate::catalog::FunctionDescriptor;
+use crate::quote::quote_identifier;
+
+/// The function's name, qualified unless the search path finds it.
+pub(crate) fn shown(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+    let mut visible = names.path().into_iter().filter(|schema| {
+        names.catalog.functions_named(*schema, &function.name).any(|f| f.arg_types() == function.arg_types())
+    });
+    if visible.next() == Some(function.schema) {
+        quote_identifier(&function.name)
+    } else {
+        qualified(names, function)
+    }
+}
+
+/// The function's name with its schema.
+pub(crate) fn qualified(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+    let schema = names.schema(function.schema).map(quote_identifier).unwrap_or_default();
+    format!("{schema}.{}", quote_identifier(&function.name))
+}

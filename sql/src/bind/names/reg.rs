@@ -1,0 +1,124 @@
+//! The `reg…` types of operators, collations and text search.
+
+use super::{Names, function, split};
+use crate::catalog::builtin::{self, Row};
+use crate::quote::quote_identifier;
+use crate::registry::{OperatorRow, Registry};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// The catalog of a type's objects, and what errors call them.
+fn named_in(ty: Oid) -> Option<(&'static str, &'static str)> {
+    match ty {
+        Oid::REGCONFIG => Some(("pg_ts_config", "text search configuration")),
+        Oid::REGDICTIONARY => Some(("pg_ts_dict", "text search dictionary")),
+        _ => None,
+    }
+}
+
+fn undefined(what: &str, name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} \"{name}\" does not exist"))
+}
+
+/// `None` for a type that is none of these.
+pub(super) fn input(names: &Names<'_>, ty: Oid, text: &str) -> Result<Option<Oid>> {
+    if let Some((catalog, what)) = named_in(ty) {
+        let parts = split(text)?;
+        let name = parts.last().map_or("", String::as_str);
+        let same = |row: &Row| matches!(&row[1], Datum::Text(found) if found == name);
+        let all = builtin::rows(catalog).iter().cloned().chain(builtin::brought(catalog, names.catalog));
+        return match all.into_iter().find(same).map(|row| row[0].clone()) {
+            Some(Datum::Oid(oid)) => Ok(Some(oid)),
+            _ => Err(undefined(what, &parts.join("."))),
+        };
+    }
+    match ty {
+        Oid::REGCOLLATION => names.collation_meant(text).map(Some),
+        Oid::REGOPER => operator(names, text).map(Some),
+        Oid::REGOPERATOR => operator_with_types(names, text).map(Some),
+        _ => Ok(None),
+    }
+}
+
+/// The operators that a name finds, which may stand behind a schema and a dot.
+fn operators(names: &Names<'_>, name: &str) -> Vec<&'static OperatorRow> {
+    let (schemas, name) = match name.trim().rsplit_once('.') {
+        Some((schema, name)) => (names.catalog.schema(schema).into_iter().collect(), name),
+        None => (names.path(), name.trim()),
+    };
+    let own = Registry::get().operators_named(name).iter().filter(|row| schemas.contains(&row.namespace));
+    let brought = Registry::get().extension_operators_named(name).iter();
+    let is_there = |row: &&&OperatorRow| {
+        names.catalog.schema_by_extension(row.oid).is_some_and(|schema| schemas.contains(&schema))
+    };
+    own.chain(brought.filter(is_there)).copied().collect()
+}
+
+fn no_operator(text: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("operator does not exist: {text}"))
+}
+
+fn operator(names: &Names<'_>, text: &str) -> Result<Oid> {
+    match operators(names, text)[..] {
+        [] => Err(no_operator(text)),
+        [one] => Ok(one.oid),
+        _ => Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("more than one operator named {text}"))),
+    }
+}
+
+/// `+(integer,integer)`; `none` stands for the operand that a prefix operator does not have.
+fn operator_with_types(names: &Names<'_>, text: &str) -> Result<Oid> {
+    let Some((name, types)) = text.strip_suffix(')').and_then(|t| t.split_once('(')) else {
+        let message = "expected a left parenthesis";
+        return Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message));
+    };
+    let operand = |word: &str| match word.trim() {
+        none if none.eq_ignore_ascii_case("none") => Ok(Oid::NONE),
+        word => names.type_meant(word),
+    };
+    let operands = types.split(',').map(operand).collect::<Result<Vec<_>>>()?;
+    let same = |row: &&&OperatorRow| operands == [row.left, row.right];
+    operators(names, name).iter().find(same).map(|row| row.oid).ok_or_else(|| no_operator(text))
+}
+
+/// `None`: no object, or none of these types.
+pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
+    if let Some((catalog, _)) = named_in(ty) {
+        let rows = builtin::rows_of(catalog, 0, value);
+        return match rows.first().map(|row| &row[1]) {
+            Some(Datum::Text(name)) => Some(quote_identifier(name)),
+            _ => None,
+        };
+    }
+    let registry = Registry::get();
+    let shown = |ty: Oid| names.type_shown(ty);
+    if let (Oid::REGPROC | Oid::REGPROCEDURE, Some(function)) = (ty, names.catalog.function(value)) {
+        let name = function::shown(names, function);
+        let args: Vec<_> = function.arg_types().into_iter().map(shown).collect();
+        return Some(if ty == Oid::REGPROC { name } else { format!("{name}({})", args.join(",")) });
+    }
+    let operator = |row: &OperatorRow| match names.catalog.schema_by_extension(row.oid) {
+        Some(schema) if !names.is_in_path(row.oid) => {
+            format!("{}.{}", names.schema(schema).map(quote_identifier).unwrap_or_default(), row.name)
+        }
+        _ => row.name.to_owned(),
+    };
+    match ty {
+        Oid::REGCOLLATION => names.collation_shown(value),
+        Oid::REGOPERATOR => registry.operator(value).map(|row| {
+            let left = if row.left == Oid::NONE { "NONE".to_owned() } else { shown(row.left) };
+            format!("{}({left},{})", operator(row), shown(row.right))
+        }),
+        // `types::scalar` has those of PostgreSQL's own.
+        Oid::REGOPER => registry.operator(value).filter(|row| row.namespace == Oid::NONE).map(operator),
+        Oid::REGPROC => {
+            let brought = registry.proc(value).filter(|row| row.namespace == Oid::NONE);
+            brought.map(|row| names.function_shown(row))
+        }
+        Oid::REGPROCEDURE => registry.proc(value).map(|row| {
+            let args: Vec<_> = row.args.iter().map(|arg| shown(*arg)).collect();
+            format!("{}({})", names.function_shown(row), args.join(","))
+        }),
+        _ => None,
+    }
+}

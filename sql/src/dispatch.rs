@@ -1,0 +1,187 @@
+//! Hands a plan to what runs it. `start` makes an `Execution`; `Execution::run` goes on until the sink is full, `max_rows` are out,
+//! or the statement is done.
+//!
+//! - `function`, `procedure`: calls of the user's functions, and CALL. `definition`: statements without a plan.
+//! - `runner`: the same for statements inside of statements.
+
+mod definition;
+mod function;
+mod procedure;
+mod runner;
+
+pub use runner::context;
+
+use crate::exec::access::sequence::store_set;
+use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::exec::batch::{self, BatchState};
+use crate::exec::row::nested::{self, NestedState};
+use crate::exec::row::select::{self, SelectState};
+use crate::exec::write::modify::{self, ModifyState};
+use crate::exec::write::modifying_cte::{self, PartsState};
+use crate::explain::{self, ExplainState};
+use crate::plan::{Plan, PlanKind};
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use std::sync::Arc;
+
+/// A running plan. It holds no borrow of the session, so a portal can keep it between calls.
+pub struct Execution {
+    plan: Arc<Plan>,
+    params: Vec<Datum>,
+    state: State,
+    begun: bool,
+}
+
+enum State {
+    Select(SelectState),
+    Nested(NestedState),
+    Batch(Box<BatchState>),
+    Modify(ModifyState),
+    Parts(Box<PartsState>),
+    Ddl,
+    Explain(ExplainState),
+    Call,
+    Procedure,
+    Finished,
+}
+
+/// Begins to run a plan with the values of its parameters.
+pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
+    let state = match &plan.kind {
+        PlanKind::Select(_) => State::Select(SelectState::default()),
+        PlanKind::Nested(_) => State::Nested(NestedState::default()),
+        PlanKind::Batch(_) => State::Batch(Box::default()),
+        PlanKind::Modify(_) => State::Modify(ModifyState::default()),
+        PlanKind::Parts(_) => State::Parts(Box::default()),
+        PlanKind::Ddl(_) | PlanKind::Denied(_) => State::Ddl,
+        PlanKind::Explain(_) => State::Explain(ExplainState::default()),
+        PlanKind::Call(_) => State::Call,
+        PlanKind::Procedure(_) => State::Procedure,
+    };
+    Execution { plan: plan.clone(), params, state, begun: false }
+}
+
+/// Runs a plan that memory alone can answer, at once. `None`: nothing has happened, the plan takes the way
+/// of `start`.
+pub fn run_now(
+    plan: &Plan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Option<Result<Progress>> {
+    match &plan.kind {
+        PlanKind::Select(select) => select::run_now(plan, select, params, cx, max_rows, sink),
+        _ => None,
+    }
+}
+
+impl State {
+    /// Whether nothing is done that a second run would do again; to be asked after the first call.
+    fn is_untouched(&self) -> bool {
+        match self {
+            State::Select(state) => state.sent() == 0,
+            State::Nested(state) => state.sent == 0,
+            State::Batch(state) => state.sent() == 0,
+            // Its own errors say so.
+            State::Modify(_) => true,
+            State::Parts(_) | State::Explain(_) | State::Call | State::Procedure => false,
+            State::Ddl | State::Finished => true,
+        }
+    }
+}
+
+impl Execution {
+    /// The parameters, to run the statement under another plan.
+    pub fn into_params(self) -> Vec<Datum> {
+        self.params
+    }
+
+    /// Goes on for at most `max_rows` rows (`None`: all), counted from this call. After `Paused` the
+    /// caller passes what is left of its number.
+    pub async fn run(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Progress> {
+        let plan = self.plan.clone();
+        let is_first = !std::mem::replace(&mut self.begun, true);
+        // The rare ways are boxed: their futures are large, and every caller's would be as large.
+        if let (State::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind) {
+            match Box::pin(nested::run(state, &plan, nested, &self.params, cx, max_rows, sink)).await {
+                Ok(None) => self.state = State::Batch(Box::default()),
+                Ok(Some(progress)) => return self.end(Ok(progress), is_first, cx).await,
+                Err(error) => return self.end(Err(error), is_first, cx).await,
+            }
+        }
+        let progress = match (&mut self.state, &plan.kind) {
+            (State::Batch(state), PlanKind::Batch(_) | PlanKind::Nested(_)) => {
+                let query = plan.batch().ok_or_else(|| SqlError::internal("a query without its plan"))?;
+                Box::pin(batch::run(state, &plan, query, &self.params, cx, max_rows, sink)).await
+            }
+            (State::Select(state), PlanKind::Select(select)) => {
+                select::run(state, &plan, select, &self.params, cx, max_rows, sink).await
+            }
+            (State::Modify(state), PlanKind::Modify(modify)) => {
+                Box::pin(modify::run(state, &plan, modify, &self.params, cx, max_rows, sink)).await
+            }
+            (State::Parts(state), PlanKind::Parts(parts)) => {
+                Box::pin(modifying_cte::run(state, &plan, parts, &self.params, cx, max_rows, sink)).await
+            }
+            (State::Ddl, PlanKind::Ddl(statement)) => {
+                Box::pin(definition::run(statement, cx)).await.map(Progress::Done)
+            }
+            (State::Explain(state), PlanKind::Explain(explained)) => {
+                Box::pin(explain::run(state, explained, &self.params, cx, max_rows, sink)).await
+            }
+            (_, PlanKind::Denied(error)) => Err(error.clone()),
+            (State::Call, PlanKind::Call(call)) => {
+                Box::pin(function::run(&plan, call, &self.params, cx, sink)).await
+            }
+            (State::Procedure, PlanKind::Procedure(call)) => {
+                Box::pin(procedure::run(&plan, call, &self.params, cx, sink)).await
+            }
+            // PostgreSQL's answer to Execute on a portal that has ended: nothing more.
+            _ => Ok(Progress::Done(finished_tag(&plan.kind))),
+        };
+        self.end(progress, is_first, cx).await
+    }
+
+    /// What every call ends with.
+    async fn end(
+        &mut self,
+        progress: Result<Progress>,
+        is_first: bool,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Progress> {
+        let progress = match progress {
+            Ok(progress) => cx.info.settle().await.map(|()| progress),
+            failed => failed,
+        };
+        let stored = store_set(cx).await;
+        let progress = progress.and_then(|progress| stored.map(|()| progress));
+        let progress = match is_first && self.state.is_untouched() {
+            true => progress,
+            false => progress.map_err(SqlError::past_replanning),
+        };
+        if !matches!(progress, Ok(Progress::Paused | Progress::Suspended)) {
+            self.state = State::Finished;
+        }
+        progress
+    }
+}
+
+fn finished_tag(kind: &PlanKind) -> String {
+    match kind {
+        PlanKind::Select(_)
+        | PlanKind::Nested(_)
+        | PlanKind::Batch(_)
+        | PlanKind::Parts(_)
+        | PlanKind::Call(_) => "SELECT 0".into(),
+        PlanKind::Modify(plan) => plan.tag(0),
+        PlanKind::Explain(_) => "EXPLAIN".into(),
+        PlanKind::Procedure(_) => "CALL".into(),
+        PlanKind::Ddl(_) | PlanKind::Denied(_) => String::new(),
+    }
+}

@@ -1,0 +1,30 @@
+//! CALL.
+
+use super::function::call_function;
+use crate::Result;
+use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::expr::{CallContext, EvalContext};
+use crate::plan::{Plan, ProcedurePlan};
+use crate::types::Datum;
+
+pub(super) async fn run(
+    plan: &Plan,
+    call: &ProcedurePlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    let info = cx.info.clone();
+    let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
+    let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+    let answer = call_function(call.procedure, &call.types, args, cx).await?.pop();
+    match (call.answers.len(), answer) {
+        (0, _) => {}
+        (1, Some(value)) if !matches!(value, Datum::Record(_)) => sink.row(&[value])?,
+        (_, Some(Datum::Record(row))) => {
+            sink.row(&row.iter().map(|(_, value)| value.clone()).collect::<Vec<_>>())?;
+        }
+        (count, _) => sink.row(&vec![Datum::Null; count])?,
+    }
+    Ok(Progress::Done("CALL".to_owned()))
+}

@@ -1,0 +1,64 @@
+//! What the executors call to run a statement or a function inside of their own.
+
+use super::function::call_function;
+use super::start;
+use crate::Result;
+use crate::cancel::CancelToken;
+use crate::error::Notice;
+use crate::exec::access::{ExecContext, Progress, Returned, RowSink, Runner, TxnHandle, Variables};
+use crate::info::SessionInfo;
+use crate::node::SqlNode;
+use crate::plan::{Plan, TriggerPlan};
+use crate::types::Datum;
+use crate::{Oid, SqlError, plpgsql};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+
+/// The context of a statement that no other one stands around.
+pub fn context<'a>(
+    node: &'a Arc<SqlNode>,
+    txn: &'a mut TxnHandle,
+    info: &'a Arc<SessionInfo>,
+    cancel: &'a CancelToken,
+    notices: &'a mut Vec<Notice>,
+) -> ExecContext<'a> {
+    ExecContext { node, txn, info, cancel, notices, depth: 0, runner: &Dispatcher }
+}
+
+struct Dispatcher;
+
+impl Runner for Dispatcher {
+    fn run_plan<'r>(
+        &self,
+        plan: &'r Arc<Plan>,
+        params: Vec<Datum>,
+        cx: &'r mut ExecContext<'_>,
+        sink: &'r mut dyn RowSink,
+    ) -> BoxFuture<'r, Result<String>> {
+        Box::pin(async move {
+            match start(plan, params).run(cx, None, sink).await? {
+                Progress::Done(tag) => Ok(tag),
+                Progress::Paused | Progress::Suspended => Err(SqlError::internal("a statement paused")),
+            }
+        })
+    }
+
+    fn call_function<'r>(
+        &self,
+        function: Oid,
+        types: &'r [Oid],
+        args: Vec<Datum>,
+        cx: &'r mut ExecContext<'_>,
+    ) -> BoxFuture<'r, Result<Vec<Datum>>> {
+        Box::pin(call_function(function, types, args, cx))
+    }
+
+    fn run_trigger<'r>(
+        &self,
+        plan: &'r TriggerPlan,
+        variables: Variables,
+        cx: &'r mut ExecContext<'_>,
+    ) -> BoxFuture<'r, Result<Returned>> {
+        Box::pin(plpgsql::call(Some(plan.trigger.function), &plan.body, variables, None, cx))
+    }
+}

@@ -1,0 +1,39 @@
+//! What all executors use.
+//!
+//! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
+//!   constraints that wait for that. `sink`: where its rows go.
+//! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
+//! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
+//! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
+//! - `inner`: statements inside of statements, run by the `runner`; `variables`: what goes into a function's body and comes
+//!   out; `behalf`: work with an owner's rights.
+
+mod behalf;
+mod catalog;
+mod context;
+pub(super) mod deferred;
+pub(crate) mod inner;
+pub(crate) mod large_object;
+pub(crate) mod lock;
+pub(crate) mod read;
+mod runner;
+mod search;
+pub(crate) mod sequence;
+mod sink;
+mod transaction;
+pub(crate) mod variables;
+
+pub(crate) use catalog::CatalogSource;
+pub use context::ExecContext;
+pub(crate) use context::check_domain;
+pub use deferred::{ConstraintState, Timing};
+pub(crate) use inner::{Answered, run_inner};
+pub(crate) use lock::{lock_relation, shown_writer};
+pub use read::TableReader;
+pub(crate) use runner::Runner;
+pub(crate) use search::AscendingSearch;
+pub(crate) use sink::AllRows;
+pub use sink::{Progress, RowSink};
+pub(crate) use transaction::Steps;
+pub use transaction::{MayEnd, Savepoint, TxnHandle};
+pub(crate) use variables::{Answer, Record, Returned, Variables};

@@ -1,0 +1,218 @@
+//! Row locks of statements, and what the row is once the lock is there.
+//!
+//! Under READ COMMITTED a row may have changed between the statement's snapshot and the lock. Then its
+//! newest version counts, under whatever key it is now (`follow`): the condition is asked again of it, and a row that
+//! no longer fits is left out.
+
+use super::ExecContext;
+use crate::catalog::store::descriptor_key;
+use crate::expr::EvalContext;
+use crate::info::SessionInfo;
+use crate::ir::{LockWait, RowLock};
+use crate::plan::{Plan, TableRead};
+use crate::types::Datum;
+use crate::words::LockStrength;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use bytes::Bytes;
+use storage::Ts;
+use txn::{Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};
+
+/// What a locked row is now.
+#[derive(Debug)]
+pub(crate) enum Taken {
+    /// As the statement's snapshot has it.
+    Same,
+    /// Its key, which may be another one, and its newest version.
+    Changed(Key, Bytes),
+    /// Deleted, or left to who holds it.
+    Gone,
+}
+
+/// What a clause says about rows that others hold.
+pub(crate) fn policy(wait: LockWait, info: &SessionInfo) -> WaitPolicy {
+    match wait {
+        LockWait::Block => WaitPolicy::Wait { timeout: info.lock_timeout },
+        LockWait::NoWait => WaitPolicy::NoWait,
+        LockWait::SkipLocked => WaitPolicy::Skip,
+    }
+}
+
+/// What is known of a row before it is locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Known {
+    /// Nothing: the answer has to hold it.
+    Nothing,
+    /// The running statement has read it: the answer holds it if it has changed since.
+    Seen,
+}
+
+/// Locks one row of `table`.
+async fn lock_row(
+    cx: &mut ExecContext<'_>,
+    table: &str,
+    key: &Key,
+    mode: LockMode,
+    wait: WaitPolicy,
+    known: Known,
+) -> Result<Locked> {
+    let txn = cx.txn.open(cx.node);
+    let locked = match known {
+        Known::Nothing => txn.lock_row(key, mode, wait).await,
+        Known::Seen => txn.lock_seen(key, mode, wait).await,
+    };
+    match locked {
+        Ok(locked) => Ok(locked),
+        Err(txn::Error::LockNotAvailable { .. }) => {
+            let message = format!("could not obtain lock on row in relation \"{table}\"");
+            Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message))
+        }
+        Err(error) => Err(txn_error(error)),
+    }
+}
+
+/// Locks one row of `table` that is about to change. A conflict is worded as PostgreSQL does it: a row that
+/// is gone was deleted, any other was updated.
+pub(crate) async fn lock_target(
+    cx: &mut ExecContext<'_>,
+    table: &str,
+    key: &Key,
+    mode: LockMode,
+    wait: WaitPolicy,
+    known: Known,
+) -> Result<Locked> {
+    let locked = lock_row(cx, table, key, mode, wait, known).await;
+    if let Err(error) = &locked
+        && error.code() == SqlState::SERIALIZATION_FAILURE
+        && let txn = cx.txn.open(cx.node)
+        && let Ok(None) = Box::pin(txn.whereabouts(key, txn.statement_ts())).await
+    {
+        let message = "could not serialize access due to concurrent delete";
+        return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message));
+    }
+    locked
+}
+
+/// Locks a table until the transaction ends. The definition that its last holder gave it is known then.
+pub(crate) async fn lock_relation(
+    cx: &mut ExecContext<'_>,
+    table: &str,
+    object: LockObject,
+    mode: TableMode,
+    wait: WaitPolicy,
+) -> Result<()> {
+    match cx.txn.begin(cx.node).lock_table(object, mode, wait).await {
+        Ok(()) => await_definition(cx, object).await,
+        Err(txn::Error::LockNotAvailable { .. }) => {
+            let message = format!("could not obtain lock on relation \"{table}\"");
+            Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message))
+        }
+        Err(error) => Err(txn_error(error)),
+    }
+}
+
+/// Locks the tables of a plan that runs inside of another statement.
+pub(crate) async fn lock_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()> {
+    match cx.txn.try_lock_tables(cx.node, &plan.locks.tables) {
+        true => Ok(()),
+        false => Box::pin(wait_for_tables(cx, plan)).await,
+    }
+}
+
+/// Waits for the locks of a plan's tables.
+pub(crate) async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()> {
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    for table in &plan.locks.tables {
+        let name = plan.catalog.table(table.table).map_or("", |table| &table.name);
+        lock_relation(cx, name, table.object(), table.mode, wait).await?;
+    }
+    Ok(())
+}
+
+/// Definitions are published a moment after the commit that made them, when its locks are free already.
+async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
+    let LockObject::Table { database, table } = object else { return Ok(()) };
+    let key = descriptor_key(Oid(database), Oid(table));
+    let newest = cx.txn.begin(cx.node).latest(&key).await.map_err(txn_error)?;
+    if let LatestSource::Committed(changed) = newest.source {
+        // After the wait for it the plan is checked as ever.
+        cx.node.catalog.await_newer(changed.prev()).await;
+    }
+    Ok(())
+}
+
+/// The key of a locked row that has changed since a snapshot at `since` saw it under `key`. If it is another one, the
+/// row is locked there. `None`: it is deleted, or left to who holds it.
+pub(crate) async fn follow(
+    cx: &mut ExecContext<'_>,
+    table: &str,
+    key: Key,
+    since: Ts,
+    mode: LockMode,
+    wait: WaitPolicy,
+) -> Result<Option<Key>> {
+    let mut locked = key.clone();
+    loop {
+        let now = cx.txn.open(cx.node).whereabouts(&key, since).await.map_err(txn_error)?;
+        match now {
+            Some(now) if now != locked => locked = now,
+            found => return Ok(found),
+        }
+        if lock_row(cx, table, &locked, mode, wait, Known::Nothing).await?.skipped {
+            return Ok(None);
+        }
+    }
+}
+
+/// Locks a row that a snapshot at `since`, the statement's or a newer one, has, and says what it is now.
+pub(crate) async fn take(
+    cx: &mut ExecContext<'_>,
+    table: &str,
+    key: &Key,
+    since: Ts,
+    strength: LockStrength,
+    wait: WaitPolicy,
+) -> Result<Taken> {
+    let locked = lock_row(cx, table, key, strength.into(), wait, Known::Seen).await?;
+    if locked.skipped {
+        return Ok(Taken::Gone);
+    }
+    if !locked.changed_since_snapshot {
+        return Ok(Taken::Same);
+    }
+    let Some(key) = follow(cx, table, key.clone(), since, strength.into(), wait).await? else {
+        return Ok(Taken::Gone);
+    };
+    let newest = cx.txn.open(cx.node).get_latest(&key).await.map_err(txn_error)?;
+    Ok(newest.map_or(Taken::Gone, |row| Taken::Changed(key, row)))
+}
+
+/// Locks a row that a read has found; `values` become those of its newest version. Answers its key; `None`: the row is
+/// left out.
+pub(crate) async fn take_found(
+    cx: &mut ExecContext<'_>,
+    read: &TableRead,
+    lock: &RowLock,
+    key: Key,
+    eval: &EvalContext<'_>,
+    values: &mut [Datum],
+) -> Result<Option<Key>> {
+    let (wait, since) = (policy(lock.wait, cx.info), cx.txn.open(cx.node).statement_ts());
+    match take(cx, &read.codec.table.name, &key, since, lock.strength, wait).await? {
+        Taken::Same => Ok(Some(key)),
+        Taken::Gone => Ok(None),
+        Taken::Changed(key, row) => {
+            read.codec.decode(&key, &row, &read.wanted, values)?;
+            Ok(read.fits(eval, values)?.then_some(key))
+        }
+    }
+}
+
+/// What `xmin` shows for the writer of a row.
+pub(crate) fn shown_writer(writer: Writer, session: &SessionInfo) -> Result<u32> {
+    let xid = match writer {
+        Writer::Own => session.locks.identity.xid(session)?,
+        Writer::Tagged(tag) => tag,
+    };
+    // The type holds the lower half, as PostgreSQL's does.
+    Ok(xid as u32)
+}

@@ -1,0 +1,54 @@
+//! The batch executor: every query that the row executor does not take, run by DataFusion.
+//!
+//! The way of a query:
+//! 1. `plan::BatchPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
+//!    values as constants.
+//! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
+//!    `scalar`, `key`, `aggregate` are our functions in that plan.
+//! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
+//!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
+//!    `lock_rows` (FOR UPDATE and its relatives).
+//!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions.
+//!    `init_plan`: uncorrelated subqueries, evaluated before planning.
+//!    `up_to_error`: the rows that go out before an error.
+//! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
+//!    sends them to the sink as rows.
+//!
+//! Memory and threads are those of `resources`.
+//!
+//! Queries over large tables run in several partitions. What runs more than once inside a query stays in
+//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned.
+
+mod aggregate;
+mod apply;
+mod column;
+mod decimal;
+mod decode;
+mod env;
+mod explain;
+mod in_order;
+mod init_plan;
+mod key;
+mod leaf;
+mod limit;
+mod lock_rows;
+mod lower;
+mod physical;
+mod recursive;
+mod requests;
+mod run;
+mod scalar;
+mod scan;
+mod shared;
+mod sort;
+mod subplan;
+mod unary;
+mod up_to_error;
+mod vector;
+mod virtual_table;
+mod window;
+
+pub(crate) use env::GivenRows;
+pub(crate) use explain::explain;
+pub(crate) use physical::planner;
+pub(crate) use run::{BatchState, run};

@@ -1,0 +1,123 @@
+//! Columns of numeric: a BinaryView in the form of `opaque`, where nearly every value is short.
+//!
+//! A short value lies inside its view, without a buffer: from the low bits on, length 12 (32 bits), tag
+//! 21 (8), scale (8), zeros (16), units (64). Two values of one scale differ in nothing but the units.
+
+use crate::resources::error::from_df;
+use crate::types::numeric::units::{POWERS, Units};
+use crate::types::{Datum, Numeric, opaque};
+use crate::{Result, SqlError};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray};
+use datafusion::arrow::buffer::{Buffer, NullBuffer};
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+/// Length and tag as they stand in a view.
+const HEAD: u64 = 12 | (opaque::SHORT_NUMERIC as u64) << 32;
+const SCALE_AT: u32 = 40;
+
+/// The view of a short value.
+pub(crate) fn view(units: Units) -> u128 {
+    u128::from(HEAD | u64::from(units.scale) << SCALE_AT) | u128::from(units.count as u64) << 64
+}
+
+/// The short value in a view; `None`: a long one, a special one, or a null's place.
+pub(crate) fn units(view: u128) -> Option<Units> {
+    let head = view as u64;
+    (head & !(0xFF << SCALE_AT) == HEAD)
+        .then_some(Units { count: (view >> 64) as i64, scale: (head >> SCALE_AT) as u8 })
+}
+
+/// A column, or one value that stands for all rows.
+pub(crate) struct Numerics<'a> {
+    array: &'a BinaryViewArray,
+    step: usize,
+}
+
+impl<'a> Numerics<'a> {
+    pub(crate) fn new(array: &'a dyn Array, constant: bool) -> Result<Numerics<'a>> {
+        let array = array.as_binary_view_opt();
+        let array = array.ok_or_else(|| SqlError::internal("numeric column of another Arrow type"))?;
+        Ok(Numerics { array, step: usize::from(!constant) })
+    }
+
+    pub(crate) fn view(&self, row: usize) -> u128 {
+        self.array.views()[row * self.step]
+    }
+
+    /// Any value, long or short. The row is not null.
+    pub(crate) fn get(&self, row: usize) -> Result<Numeric> {
+        match opaque::decode(self.array.value(row * self.step))? {
+            Datum::Numeric(value) => Ok(value),
+            _ => Err(SqlError::internal("another value in a column of numeric")),
+        }
+    }
+
+    pub(crate) fn compare(&self, row: usize, other: &Numerics<'_>) -> Result<Ordering> {
+        match (units(self.view(row)), units(other.view(row))) {
+            (Some(a), Some(b)) => Ok(compare_units(a, b)),
+            _ => Ok(self.get(row)?.compare(&other.get(row)?)),
+        }
+    }
+}
+
+/// The order of two short values.
+pub(crate) fn compare_units(a: Units, b: Units) -> Ordering {
+    if a.scale == b.scale {
+        return a.count.cmp(&b.count);
+    }
+    let scale = a.scale.max(b.scale);
+    rescaled(a, scale).cmp(&rescaled(b, scale))
+}
+
+/// The count of a value at a scale that is not smaller than its own.
+pub(crate) fn rescaled(units: Units, scale: u8) -> i128 {
+    i128::from(units.count) * POWERS[usize::from(scale - units.scale)]
+}
+
+/// Builds a column of numerics.
+#[derive(Default)]
+pub(crate) struct NumericBuilder {
+    views: Vec<u128>,
+    /// Bytes of the values that are not short.
+    long: Vec<u8>,
+}
+
+impl NumericBuilder {
+    pub(crate) fn with_capacity(rows: usize) -> NumericBuilder {
+        NumericBuilder { views: Vec::with_capacity(rows), long: vec![] }
+    }
+
+    pub(crate) fn push_short(&mut self, units: Units) {
+        self.views.push(view(units));
+    }
+
+    pub(crate) fn push(&mut self, value: &Numeric) {
+        if let Some(units) = value.units() {
+            return self.push_short(units);
+        }
+        let start = self.long.len();
+        opaque::encode_numeric(value, &mut self.long);
+        let bytes = &self.long[start..];
+        // A batch's long values stay far below the 4 GiB that an offset reaches.
+        let view = datafusion::arrow::array::make_view(bytes, 0, start as u32);
+        if bytes.len() <= 12 {
+            self.long.truncate(start);
+        }
+        self.views.push(view);
+    }
+
+    /// A row that is null; its place in the column's null buffer says so.
+    pub(crate) fn skip(&mut self) {
+        self.views.push(0);
+    }
+
+    pub(crate) fn finish(self, nulls: Option<NullBuffer>) -> Result<ArrayRef> {
+        let buffers = match self.long.is_empty() {
+            true => vec![],
+            false => vec![Buffer::from_vec(self.long)],
+        };
+        let array = BinaryViewArray::try_new(self.views.into(), buffers, nulls);
+        Ok(Arc::new(array.map_err(|e| from_df(e.into()))?))
+    }
+}

@@ -1,0 +1,109 @@
+//! Uncorrelated subqueries, evaluated before planning. Where a key or an index column is compared with a subquery
+//! that reads nothing of the query around it, its answer becomes a constant, and the table is read by
+//! that key instead of from end to end.
+
+use super::column::ColumnReader;
+use super::env::QueryEnv;
+use super::lower::Lowerer;
+use super::physical::Planned;
+use crate::ir::{Cte, Expr, ExprKind, FromItem, FromKind, Query, SubqueryKind};
+use crate::plan::key_subquery::{comparison, fits};
+use crate::plan::{conjuncts_of, in_list};
+use crate::resources::Engine;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+/// Runs such subqueries of a query and puts their answers in their places.
+pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+    let mut around = vec![];
+    let mut query = query;
+    loop {
+        let places = places(query, &around);
+        if !places.is_empty() {
+            let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+            for place in places {
+                let answered = answer(&conjuncts[place], query, &around, env, engine).await?;
+                conjuncts[place] = answered;
+            }
+            query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
+        }
+        // A query that only stands inside of WITH clauses is looked into.
+        let own = query.ctes.clone();
+        let [FromItem::Range(range)] = query.from[..] else { return Ok(()) };
+        let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
+            return Ok(());
+        };
+        around.push(own);
+        query = inner;
+    }
+}
+
+/// Positions of the conjuncts whose subquery can run first and is worth it.
+fn places(query: &Query, around: &[Vec<Cte>]) -> Vec<usize> {
+    let never = |e: &Expr| matches!(e.kind, ExprKind::Const(Datum::Bool(false) | Datum::Null));
+    if query.filter.iter().flat_map(conjuncts_of).any(never) {
+        return vec![];
+    }
+    let conjuncts = query.filter.iter().flat_map(conjuncts_of).enumerate();
+    conjuncts.filter(|(_, conjunct)| fits(conjunct, query, around).is_some()).map(|(at, _)| at).collect()
+}
+
+/// The conjunct with its subquery's answer.
+async fn answer(
+    conjunct: &Expr,
+    query: &Query,
+    around: &[Vec<Cte>],
+    env: &Arc<QueryEnv>,
+    engine: &Engine,
+) -> Result<Expr> {
+    let (column, subquery, list) =
+        comparison(conjunct).ok_or_else(|| SqlError::internal("a comparison that is none any more"))?;
+    let mut alone = subquery.query.clone().under(query.ctes.clone());
+    for ctes in around.iter().rev() {
+        alone = alone.under(ctes.clone());
+    }
+    let ty = subquery.query.targets.iter().find(|t| !t.junk).map(|t| t.expr.ty);
+    let ty = ty.ok_or_else(|| SqlError::internal("a subquery without a column"))?;
+    let most = if list { usize::MAX } else { 2 };
+    let values = first_column(&alone, most, env, engine).await?;
+    if let (true, SubqueryKind::Quantified { functions, .. }) = (list, &subquery.kind) {
+        let array = Datum::array(ty.oid, values);
+        return in_list(column, ty, functions, |ty| Expr::constant(array, TypeRef::of(ty)));
+    }
+    if values.len() > 1 {
+        let message = "more than one row returned by a subquery used as an expression";
+        return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message));
+    }
+    let value = Expr::constant(values.into_iter().next().unwrap_or(Datum::Null), ty);
+    let mut answered = conjunct.clone();
+    if let ExprKind::Call { args, .. } = &mut answered.kind {
+        args[1] = value;
+    }
+    Ok(answered)
+}
+
+async fn first_column(
+    query: &Query,
+    most: usize,
+    env: &Arc<QueryEnv>,
+    engine: &Engine,
+) -> Result<Vec<Datum>> {
+    let mut lowerer = Lowerer::new(env.clone());
+    let lowered = lowerer.query(query)?;
+    let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
+    let planned = Planned::new(engine, &lowered.plan, lowerer.effort().threads()).await?;
+    let mut batches = planned.start(engine)?;
+    let mut values = vec![];
+    while let Some(batch) = batches.next().await? {
+        env.cancel.check()?;
+        let reader = ColumnReader::new(batch.column(0), ty)?;
+        for row in 0..batch.num_rows() {
+            values.push(reader.get(row)?);
+            if values.len() == most {
+                return Ok(values);
+            }
+        }
+    }
+    Ok(values)
+}

@@ -1,0 +1,88 @@
+//! Columns that compare as PostgreSQL compares: bytes in order, equal exactly for equal values.
+//!
+//! Where Arrow's own order is PostgreSQL's, the column itself is the key. For the rest the key is the
+//! store's key form (see `table::nested` and `storage::key`).
+
+use super::column::ColumnReader;
+use super::env::QueryEnv;
+use crate::plan::order::{KeyClass, key_class};
+use crate::resources::error::to_df;
+use crate::table::push_value;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+use datafusion::arrow::array::BinaryViewBuilder;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result as DfResult;
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+/// The expression to compare `expr` by.
+pub(super) fn key_expr(expr: Expr, ty: Oid, env: &Arc<QueryEnv>) -> Result<Expr> {
+    Ok(match key_class(ty, &env.catalog)? {
+        KeyClass::Native => expr,
+        KeyClass::Encoded => ScalarUDF::new_from_impl(KeyFunction::new(ty)).call(vec![expr]),
+    })
+}
+
+/// The key of a column, as a function of DataFusion.
+#[derive(Debug)]
+struct KeyFunction {
+    ty: Oid,
+    signature: Signature,
+}
+
+impl KeyFunction {
+    fn new(ty: Oid) -> KeyFunction {
+        KeyFunction { ty, signature: Signature::any(1, Volatility::Immutable) }
+    }
+}
+
+impl PartialEq for KeyFunction {
+    fn eq(&self, other: &KeyFunction) -> bool {
+        self.ty == other.ty
+    }
+}
+
+impl Eq for KeyFunction {}
+
+impl Hash for KeyFunction {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.ty.hash(state);
+    }
+}
+
+impl ScalarUDFImpl for KeyFunction {
+    fn name(&self) -> &str {
+        "key"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(DataType::BinaryView)
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
+        let [array] = &arrays[..] else { return Err(to_df(SqlError::internal("key of several columns"))) };
+        let reader = ColumnReader::new(array, self.ty).map_err(to_df)?;
+        let mut builder = BinaryViewBuilder::with_capacity(array.len());
+        let mut key = vec![];
+        for row in 0..array.len() {
+            match reader.get(row).map_err(to_df)? {
+                Datum::Null => builder.append_null(),
+                value => {
+                    key.clear();
+                    push_value(&value, self.ty, &mut key).map_err(to_df)?;
+                    builder.append_value(&key);
+                }
+            }
+        }
+        Ok(ColumnarValue::Array(Arc::new(builder.finish())))
+    }
+}

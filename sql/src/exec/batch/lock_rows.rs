@@ -1,0 +1,175 @@
+//! Locks the rows of a query in their order, above its joins and its sort and below its limit, as
+//! PostgreSQL does: a row that the limit does not reach is not locked.
+//!
+//! The transaction belongs to the driver of the query, so every lock is a request to it (`requests`). A row that
+//! has changed since the snapshot is asked again as a whole: the query runs once more for the parts that
+//! the row was made of, the changed ones in their newest version (PostgreSQL's EvalPlanQual).
+
+use super::column::ColumnReader;
+use super::env::QueryEnv;
+use super::leaf::{BatchBuilder, PlanColumn};
+use super::lower::{Pins, Requery, RowSource};
+use super::physical::Planned;
+use crate::exec::access::lock::Taken;
+use crate::ir::{CTID, ROW_KEY, TABLE_OID};
+use crate::resources::engine::Threads;
+use crate::resources::error::from_df;
+use crate::table::system_value;
+use crate::types::Datum;
+use crate::{Result, txn_error};
+use bytes::Bytes;
+use datafusion::arrow::array::RecordBatch;
+use datafusion::execution::SendableRecordBatchStream;
+use futures::StreamExt;
+use futures::stream::Fuse;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+use txn::Key;
+
+/// Rows that are locked before they go on: a cursor that reads one row locks at most so many.
+const CHUNK: usize = 64;
+
+/// The operator's part of the plan.
+#[derive(Debug)]
+pub(super) struct LockRows {
+    pub(super) sources: Vec<RowSource>,
+    pub(super) requery: Requery,
+    /// Rows that the limit above takes; `None`: all.
+    pub(super) most: Option<usize>,
+    /// The input's columns.
+    pub(super) columns: Vec<PlanColumn>,
+}
+
+impl LockRows {
+    /// The row as it is once its parts are locked; `None`: it is left out.
+    async fn locked(&self, env: &Arc<QueryEnv>, values: Vec<Datum>) -> Result<Option<Vec<Datum>>> {
+        let mut changed: FxHashMap<usize, (Key, Bytes)> = FxHashMap::default();
+        for (at, source) in self.sources.iter().enumerate() {
+            let (Some(lock), Some(table)) = (source.lock, &source.table) else { continue };
+            let Some(key) = row_key(source, &values) else { continue };
+            match env.session.lock(table, key, lock).await? {
+                Taken::Same => {}
+                Taken::Gone => return Ok(None),
+                Taken::Changed(key, row) => drop(changed.insert(at, (key, row))),
+            }
+        }
+        if changed.is_empty() {
+            return Ok(Some(values));
+        }
+        let mut pins = Pins::default();
+        for (at, source) in self.sources.iter().enumerate() {
+            pins.insert(source.range, self.part(env, source, &values, changed.remove(&at)).await?);
+        }
+        self.ask_again(env, pins).await
+    }
+
+    /// What one FROM item gave to a row.
+    async fn part(
+        &self,
+        env: &QueryEnv,
+        source: &RowSource,
+        values: &[Datum],
+        newest: Option<(Key, Bytes)>,
+    ) -> Result<Option<FxHashMap<i16, Datum>>> {
+        let Some(table) = &source.table else {
+            return Ok(Some(
+                source.columns.iter().map(|(number, at)| (*number, values[*at].clone())).collect(),
+            ));
+        };
+        let latest = newest.is_some().then(|| env.session.node.db.view(env.session.node.db.snapshot_ts()));
+        let (key, row) = match newest {
+            Some((key, row)) => (key, row),
+            None => {
+                let Some(key) = row_key(source, values) else { return Ok(None) };
+                let Some(row) = env.view.get(&key).await.map_err(txn_error)? else { return Ok(None) };
+                (key, row)
+            }
+        };
+        let writer = env.writer(latest.as_ref().unwrap_or(&env.view), &key).await?;
+        let positions: Vec<usize> = table.table.live_columns().map(|c| c.number as usize - 1).collect();
+        let mut decoded = vec![Datum::Null; table.width()];
+        table.decode(&key, &row, &positions, &mut decoded)?;
+        let mut part: FxHashMap<i16, Datum> = positions
+            .into_iter()
+            .map(|at| (at as i16 + 1, std::mem::replace(&mut decoded[at], Datum::Null)))
+            .collect();
+        for number in TABLE_OID..=CTID {
+            // Not every table has all of them: what a query asks for in vain it has heard of before.
+            if let Ok(value) = system_value(table, number, &key, writer) {
+                part.insert(number, value);
+            }
+        }
+        part.insert(ROW_KEY, Datum::Bytes(Bytes::copy_from_slice(&key)));
+        Ok(Some(part))
+    }
+
+    async fn ask_again(&self, env: &Arc<QueryEnv>, pins: Pins) -> Result<Option<Vec<Datum>>> {
+        let lowered = self.requery.lower(env.clone(), pins)?;
+        let engine = &env.session.node.engine;
+        let planned = Planned::new(engine, &lowered.plan, Threads::One).await?;
+        let mut batches = planned.start(engine)?;
+        while let Some(batch) = batches.next().await? {
+            if batch.num_rows() > 0 {
+                return read_row(&batch, &lowered.columns, 0).map(Some);
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The key of a table's row; `None`: an outer join found none.
+fn row_key(source: &RowSource, values: &[Datum]) -> Option<Key> {
+    match source.columns.first().map(|(_, at)| &values[*at]) {
+        Some(Datum::Bytes(key)) => Some(Key::copy_from_slice(key)),
+        _ => None,
+    }
+}
+
+fn read_row(batch: &RecordBatch, columns: &[PlanColumn], row: usize) -> Result<Vec<Datum>> {
+    let reader =
+        |(at, column): (usize, &PlanColumn)| ColumnReader::new(batch.column(at), column.ty.oid)?.get(row);
+    columns.iter().enumerate().map(reader).collect()
+}
+
+/// The operator at work.
+pub(super) struct LockRun {
+    input: Fuse<SendableRecordBatchStream>,
+    env: Arc<QueryEnv>,
+    batch: Option<RecordBatch>,
+    /// Next row of the batch.
+    at: usize,
+    left: Option<usize>,
+}
+
+impl LockRun {
+    pub(super) fn new(input: SendableRecordBatchStream, env: Arc<QueryEnv>, work: &LockRows) -> LockRun {
+        LockRun { input: input.fuse(), env, batch: None, at: 0, left: work.most }
+    }
+
+    /// The next rows, locked.
+    pub(super) async fn next(&mut self, work: &LockRows) -> Result<Option<RecordBatch>> {
+        let mut builder = BatchBuilder::new(&work.columns);
+        while builder.rows() < CHUNK && self.left != Some(0) {
+            let Some(values) = self.next_row(work).await? else { break };
+            if let Some(row) = work.locked(&self.env, values).await? {
+                builder.push(row.iter())?;
+                self.left = self.left.map(|left| left - 1);
+            }
+        }
+        if builder.rows() == 0 { Ok(None) } else { builder.finish().map(Some) }
+    }
+
+    async fn next_row(&mut self, work: &LockRows) -> Result<Option<Vec<Datum>>> {
+        loop {
+            if let Some(batch) = &self.batch
+                && self.at < batch.num_rows()
+            {
+                self.at += 1;
+                return read_row(batch, &work.columns, self.at - 1).map(Some);
+            }
+            (self.batch, self.at) = (None, 0);
+            let Some(batch) = self.input.next().await else { return Ok(None) };
+            self.batch = Some(batch.map_err(from_df)?);
+        }
+    }
+}

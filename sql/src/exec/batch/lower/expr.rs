@@ -1,0 +1,300 @@
+//! Scalar expressions: native where DataFusion means the same, else the expression library's own
+//! evaluation as a function over the columns it reads.
+
+use super::{Lowerer, Scope};
+use crate::exec::batch::column::{arrow_type, scalar};
+use crate::exec::batch::key::key_expr;
+use crate::exec::batch::scalar::row_function;
+use crate::exec::batch::vector::{self, Failure};
+use crate::expr::compile;
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, rewrite};
+use crate::plan::order::{KeyClass, key_class};
+use crate::registry::{Registry, Volatility};
+use crate::types::Datum;
+use crate::types::datetime::MICROS_PER_DAY;
+use crate::{Oid, Result};
+use datafusion::arrow::datatypes::DataType;
+use datafusion::logical_expr::expr::Case;
+use datafusion::logical_expr::{Expr as DfExpr, Operator, binary_expr, cast};
+use std::sync::Arc;
+
+impl Lowerer {
+    /// An expression over the columns of `scope`.
+    pub(super) fn expr(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
+        if let Some(native) = self.native(e, scope)? {
+            return Ok(native);
+        }
+        let columns = |e: &Expr| self.expr(e, scope).map(Some);
+        match self.over_columns(e, &columns, Failure::Possible)? {
+            Some(expr) => Ok(expr),
+            None => self.function(e, scope),
+        }
+    }
+
+    /// A call or CASE whose operands are computed column by column before it; `operand` may decline.
+    fn over_columns(
+        &self,
+        e: &Expr,
+        operand: &dyn Fn(&Expr) -> Result<Option<DfExpr>>,
+        allowed: Failure,
+    ) -> Result<Option<DfExpr>> {
+        let (function, args): (Oid, Vec<&Expr>) = match &e.kind {
+            ExprKind::Call { function, args, .. } => (*function, args.iter().collect()),
+            ExprKind::Cast { kind: CastKind::Function(function), arg, .. } => (*function, vec![arg]),
+            ExprKind::Case { operand: None, arms, otherwise } => {
+                return case(arms, otherwise.as_deref(), operand);
+            }
+            _ => return Ok(None),
+        };
+        let Some(vector) = vector::find(function).filter(|v| v.takes(args.len())) else { return Ok(None) };
+        if allowed == Failure::Never && vector.failure() == Failure::Possible {
+            return Ok(None);
+        }
+        let args = args.into_iter().map(operand).collect::<Result<Option<Vec<_>>>>()?;
+        Ok(args.map(|args| vector.function().call(args)))
+    }
+
+    /// Operators that mean the same in DataFusion, over whole columns; none of them can end in an error.
+    pub(super) fn native(&self, e: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
+        Ok(match &e.kind {
+            ExprKind::Column(column) => Some(DfExpr::Column(scope.get(*column)?.column.clone())),
+            ExprKind::Const(value) => Some(DfExpr::Literal(scalar(value, e.ty.oid)?, None)),
+            ExprKind::Collate { arg } => self.native(arg, scope)?,
+            ExprKind::Cast { kind: CastKind::Relabel, arg, .. }
+                if arrow_type(arg.ty.oid) == arrow_type(e.ty.oid) =>
+            {
+                self.native(arg, scope)?
+            }
+            ExprKind::And(items) | ExprKind::Or(items) => {
+                let mut all = vec![];
+                for item in items {
+                    let Some(item) = self.native(item, scope)? else { return Ok(None) };
+                    all.push(item);
+                }
+                match e.kind {
+                    ExprKind::And(_) => all.into_iter().reduce(DfExpr::and),
+                    _ => all.into_iter().reduce(DfExpr::or),
+                }
+            }
+            ExprKind::Not(arg) => self.native(arg, scope)?.map(|arg| DfExpr::Not(Box::new(arg))),
+            ExprKind::IsNull { arg, negated } if !maybe_row(arg.ty.oid) => {
+                self.native(arg, scope)?.map(|arg| if *negated { arg.is_not_null() } else { arg.is_null() })
+            }
+            ExprKind::Call { operator, args, .. }
+                if let [left, right] = &args[..]
+                    && let Some(comparison) = self.comparison(*operator, left, right, scope)? =>
+            {
+                Some(comparison)
+            }
+            ExprKind::ArrayOp { operator, all: false, left, array, .. } => {
+                self.in_list(*operator, left, array, scope)?
+            }
+            _ => self.over_columns(e, &|e| self.native(e, scope), Failure::Never)?,
+        })
+    }
+
+    /// `left IN (constants)`, for types that Arrow compares as PostgreSQL does.
+    fn in_list(&self, operator: Oid, left: &Expr, array: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
+        let Some(row) = Registry::get().operator(operator).filter(|row| row.name == "=") else {
+            return Ok(None);
+        };
+        let ExprKind::Const(Datum::Array(list)) = &array.kind else { return Ok(None) };
+        let same = row.left == row.right && (row.left == left.ty.oid || text_like(row.left, left.ty.oid));
+        let width = padded_width(left);
+        let native = width.is_some() || key_class(row.left, &self.env.catalog) == Ok(KeyClass::Native);
+        if !same || !native || list.items.is_empty() {
+            return Ok(None);
+        }
+        let Some(left) = self.native(left, scope)? else { return Ok(None) };
+        let items = list.items.iter().map(|item| {
+            let item = width.map_or_else(|| item.clone(), |width| padded(item, width));
+            Ok(DfExpr::Literal(scalar(&item, row.left)?, None))
+        });
+        Ok(Some(left.in_list(items.collect::<Result<_>>()?, false)))
+    }
+
+    /// `=` and `<>` of a `char(n)` with a constant or with a column of the same width.
+    fn fixed_text(&self, op: Operator, left: &Expr, right: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
+        let Some(width) = padded_width(left).or_else(|| padded_width(right)) else { return Ok(None) };
+        let side = |e: &Expr| match &e.kind {
+            ExprKind::Const(value) => {
+                Ok(Some(DfExpr::Literal(scalar(&padded(value, width), Oid::BPCHAR)?, None)))
+            }
+            _ if padded_width(e) == Some(width) => self.native(e, scope),
+            _ => Ok(None),
+        };
+        let sides = side(left)?.zip(side(right)?);
+        Ok(sides.filter(|_| matches!(op, Operator::Eq | Operator::NotEq)).map(|(l, r)| binary_expr(l, op, r)))
+    }
+
+    /// A comparison of two columns or constants whose order Arrow knows, or that have keys.
+    fn comparison(&self, operator: Oid, left: &Expr, right: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
+        let Some(row) = Registry::get().operator(operator) else { return Ok(None) };
+        let op = match row.name {
+            "=" => Operator::Eq,
+            "<>" => Operator::NotEq,
+            "<" => Operator::Lt,
+            "<=" => Operator::LtEq,
+            ">" => Operator::Gt,
+            ">=" => Operator::GtEq,
+            _ => return Ok(None),
+        };
+        if row.left != left.ty.oid && !text_like(row.left, left.ty.oid)
+            || row.right != right.ty.oid && !text_like(row.right, right.ty.oid)
+        {
+            return Ok(None);
+        }
+        let join = op == Operator::Eq && is_join(left, right);
+        if integer(row.left) && integer(row.right) {
+            let (Some(l), Some(r)) = (self.native(left, scope)?, self.native(right, scope)?) else {
+                return Ok(None);
+            };
+            if row.left == row.right {
+                return Ok(Some(binary_expr(l, op, r)));
+            }
+            return Ok(Some(binary_expr(cast(l, DataType::Int64), op, cast(r, DataType::Int64))));
+        }
+        if row.left == Oid::DATE
+            && let Some(day) = midnight(right)
+        {
+            let day = DfExpr::Literal(scalar(&day, Oid::DATE)?, None);
+            return Ok(self.native(left, scope)?.map(|left| binary_expr(left, op, day)));
+        }
+        if row.left != row.right {
+            return Ok(None);
+        }
+        if row.left == Oid::BPCHAR
+            && let Some(comparison) = self.fixed_text(op, left, right, scope)?
+        {
+            return Ok(Some(comparison));
+        }
+        match key_class(row.left, &self.env.catalog) {
+            Ok(KeyClass::Native) => {
+                let (l, r) = match join {
+                    // Either side may be any expression: the join hashes it.
+                    true => (self.expr(left, scope)?, self.expr(right, scope)?),
+                    false => match (self.native(left, scope)?, self.native(right, scope)?) {
+                        (Some(l), Some(r)) => (l, r),
+                        _ => return Ok(None),
+                    },
+                };
+                Ok(Some(binary_expr(l, op, r)))
+            }
+            Ok(KeyClass::Encoded) if join => {
+                let l = key_expr(self.expr(left, scope)?, row.left, &self.env)?;
+                let r = key_expr(self.expr(right, scope)?, row.left, &self.env)?;
+                Ok(Some(binary_expr(l, op, r)))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// The whole tree as one function of the columns it reads.
+    fn function(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
+        let mut columns: Vec<ColumnRef> = vec![];
+        e.walk(&mut |e| {
+            if let ExprKind::Column(column) = &e.kind
+                && !columns.contains(column)
+            {
+                columns.push(*column);
+            }
+        });
+        let compiled = compile(e, &|column| columns.iter().position(|c| *c == column))?;
+        let mut args = vec![];
+        let mut types = vec![];
+        for column in &columns {
+            let found = scope.get(*column)?;
+            args.push(DfExpr::Column(found.column.clone()));
+            types.push(found.ty.oid);
+        }
+        let function = row_function(compiled, types, e.ty, is_volatile(e), &self.env);
+        Ok(Arc::new(function).call(args))
+    }
+}
+
+/// Whether every evaluation may give another value.
+pub(super) fn is_volatile(e: &Expr) -> bool {
+    rewrite::any(e, &|e| match &e.kind {
+        ExprKind::Call { function, .. } => {
+            Registry::get().proc(*function).is_none_or(|p| p.volatility == Volatility::Volatile)
+        }
+        _ => false,
+    })
+}
+
+/// The day that a constant timestamp begins: a date compares with it as with the timestamp.
+fn midnight(e: &Expr) -> Option<Datum> {
+    match e.kind {
+        ExprKind::Const(Datum::Timestamp(at)) if e.ty.oid == Oid::TIMESTAMP && at % MICROS_PER_DAY == 0 => {
+            i32::try_from(at / MICROS_PER_DAY).ok().map(Datum::Date)
+        }
+        _ => None,
+    }
+}
+
+fn case(
+    arms: &[(Expr, Expr)],
+    otherwise: Option<&Expr>,
+    operand: &dyn Fn(&Expr) -> Result<Option<DfExpr>>,
+) -> Result<Option<DfExpr>> {
+    let mut when_then = vec![];
+    for (condition, value) in arms {
+        let Some((condition, value)) = operand(condition)?.zip(operand(value)?) else { return Ok(None) };
+        when_then.push((Box::new(condition), Box::new(value)));
+    }
+    let otherwise = match otherwise {
+        Some(e) => match operand(e)? {
+            Some(e) => Some(Box::new(e)),
+            None => return Ok(None),
+        },
+        None => None,
+    };
+    Ok(Some(DfExpr::Case(Case::new(None, when_then, otherwise))))
+}
+
+/// The width of a `char(n)` column: its values are all padded to it.
+fn padded_width(e: &Expr) -> Option<usize> {
+    let padded = matches!(e.kind, ExprKind::Column(_)) && e.ty.oid == Oid::BPCHAR;
+    usize::try_from(e.ty.typmod - 4).ok().filter(|width| padded && *width > 0)
+}
+
+/// A constant as such a column would hold it; one that is longer equals none of its values.
+fn padded(value: &Datum, width: usize) -> Datum {
+    match value {
+        Datum::Text(text) => Datum::text(format!("{:width$}", text.trim_end_matches(' '))),
+        other => other.clone(),
+    }
+}
+
+/// Both sides read columns, of different ranges: what a join can use.
+fn is_join(left: &Expr, right: &Expr) -> bool {
+    let (left, right) = (ranges(left), ranges(right));
+    !left.is_empty() && !right.is_empty() && left.iter().all(|r| !right.contains(r))
+}
+
+/// The ranges that an expression reads, outside subqueries.
+pub(super) fn ranges(e: &Expr) -> Vec<crate::ir::FromIndex> {
+    let mut found = vec![];
+    e.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind
+            && column.levels_up == 0
+            && !found.contains(&column.range)
+        {
+            found.push(column.range);
+        }
+    });
+    found
+}
+
+fn integer(ty: Oid) -> bool {
+    matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8)
+}
+
+/// varchar values stand for text without a cast.
+fn text_like(declared: Oid, given: Oid) -> bool {
+    declared == Oid::TEXT && matches!(given, Oid::VARCHAR | Oid::NAME)
+}
+
+fn maybe_row(ty: Oid) -> bool {
+    ty == Oid::RECORD || ty >= Oid::FIRST_USER
+}

@@ -1,0 +1,568 @@
+//! FROM and WHERE. Conjuncts over one table go into its read, where they choose the access and are
+//! asked in their order; the rest goes above the joins, for DataFusion to push down.
+
+use super::expr::{is_volatile, ranges};
+use super::lateral::ranges_of;
+use super::locking::{Pins, column_type};
+use super::nullable::without_constants;
+use super::order::Sizes;
+use super::{Cte, Lowerer, Rel, Scope, reads_work_table};
+use crate::catalog::Descriptor;
+use crate::exec::batch::decode::system_type;
+use crate::exec::batch::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
+use crate::expr::{compile, table_function};
+use crate::ir::{
+    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
+};
+use crate::plan::{Access, Indexes, Reached, conjuncts_of, reach, rows_of, rows_passing, table_size};
+use crate::resources::error::from_df;
+use crate::table::TableCodec;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError};
+use datafusion::catalog::default_table_source::provider_as_source;
+use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+/// Rows that an index may always name, and how many rows can be read in the time that one of its rows takes.
+const MOST_BY_INDEX: f64 = 10_000.0;
+const FETCH_COST: f64 = 20.0;
+
+/// What FROM needs to know of the query around it.
+pub(super) struct FromCx {
+    /// Columns that anything in the query reads, by range.
+    pub(super) wanted: FxHashMap<FromIndex, Vec<i16>>,
+    /// Conjuncts of WHERE and of inner joins, those that a table took removed.
+    pub(super) conjuncts: Vec<Expr>,
+    /// Tables that have been read.
+    sizes: Sizes,
+    /// Rows that stand for FROM items.
+    pins: Pins,
+}
+
+impl Lowerer {
+    /// The rows of FROM that pass WHERE.
+    pub(super) fn from_where(&mut self, query: &mut Query, pins: Pins) -> Result<Rel> {
+        let sizes = Sizes::default();
+        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins };
+        if let Some(filter) = query.filter.take() {
+            cx.conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
+        }
+        for item in &mut query.from {
+            take_inner_conditions(item, &mut cx.conjuncts);
+        }
+        let from = std::mem::take(&mut query.from);
+        let rel = match self.free_items(&from, query)? {
+            Some(items) => {
+                let mut joined = vec![];
+                for item in items {
+                    let rel = self.join_item(None, item, JoinKind::Cross, None, true, query, &mut cx)?;
+                    let mut ranges = vec![];
+                    ranges_of(item, &mut ranges);
+                    joined.push((rel, ranges));
+                }
+                self.join_in_order(joined, &mut cx.conjuncts, &cx.sizes)?
+            }
+            None => {
+                let mut rel: Option<Rel> = None;
+                for item in &from {
+                    rel = Some(self.join_item(rel, item, JoinKind::Cross, None, true, query, &mut cx)?);
+                }
+                rel
+            }
+        };
+        query.from = from;
+        let rel = match rel {
+            Some(rel) => rel,
+            None => self.one_row()?,
+        };
+        let (plain, with_subquery): (Vec<Expr>, Vec<Expr>) =
+            cx.conjuncts.into_iter().partition(|e| !has_subquery(e));
+        let mut rel = self.filter(rel, &plain)?;
+        for conjunct in with_subquery {
+            if let Some(joined) = self.unnest_filter(&rel, &conjunct, query)? {
+                rel = joined;
+                continue;
+            }
+            let mut exprs = [conjunct];
+            rel = self.subqueries(rel, &mut exprs)?;
+            rel = self.filter(rel, &exprs)?;
+        }
+        Ok(rel)
+    }
+
+    /// One row without columns.
+    fn one_row(&self) -> Result<Rel> {
+        let plan = LogicalPlanBuilder::empty(true).build().map_err(from_df)?;
+        Ok(Rel { plan, scope: Scope::default() })
+    }
+
+    /// VALUES with subqueries: each row a query of its own.
+    fn computed_values(
+        &mut self,
+        range: FromIndex,
+        rows: &[Vec<Expr>],
+        columns: &[PlanColumn],
+        query: &Query,
+    ) -> Result<Rel> {
+        let mut all: Option<LogicalPlanBuilder> = None;
+        for row in rows {
+            let mut exprs = row.clone();
+            let empty = self.one_row()?;
+            let rel = self.subqueries(empty, &mut exprs)?;
+            let builder = self.project(rel, &exprs, columns)?;
+            all = Some(match all {
+                None => builder,
+                Some(before) => before.union(builder.build().map_err(from_df)?).map_err(from_df)?,
+            });
+        }
+        let plan = all.ok_or_else(|| SqlError::internal("VALUES without rows"))?.build().map_err(from_df)?;
+        self.named(range, plan, columns, query)
+    }
+
+    /// The items of FROM that inner joins connect, for any order; `None` when one of them reads another.
+    fn free_items<'f>(&self, from: &'f [FromItem], query: &Query) -> Result<Option<Vec<&'f FromItem>>> {
+        fn collect<'f>(item: &'f FromItem, out: &mut Vec<&'f FromItem>) {
+            match item {
+                FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on: None, .. } => {
+                    collect(left, out);
+                    collect(right, out);
+                }
+                _ => out.push(item),
+            }
+        }
+        let mut items = vec![];
+        from.iter().for_each(|item| collect(item, &mut items));
+        for item in &items {
+            if self.is_lateral(item, query)? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(items))
+    }
+
+    /// Rows for which every conjunct is true.
+    pub(super) fn filter(&self, rel: Rel, conjuncts: &[Expr]) -> Result<Rel> {
+        let mut lowered = vec![];
+        for conjunct in guarded(conjuncts) {
+            lowered.push(self.expr(&conjunct, &rel.scope)?);
+        }
+        let Some(predicate) = lowered.into_iter().reduce(datafusion::logical_expr::Expr::and) else {
+            return Ok(rel);
+        };
+        let plan = LogicalPlanBuilder::from(rel.plan).filter(predicate).and_then(LogicalPlanBuilder::build);
+        Ok(Rel { plan: plan.map_err(from_df)?, scope: rel.scope })
+    }
+
+    /// Joins one more item to the rows so far. `filterable`: WHERE may be asked at its scans.
+    #[expect(clippy::too_many_arguments, reason = "one recursive walk over FROM with its whole state")]
+    pub(super) fn join_item(
+        &mut self,
+        left: Option<Rel>,
+        item: &FromItem,
+        kind: JoinKind,
+        on: Option<&Expr>,
+        filterable: bool,
+        query: &Query,
+        cx: &mut FromCx,
+    ) -> Result<Rel> {
+        if let Some(before) = &left
+            && cx.pins.is_empty()
+            && self.is_lateral(item, query)?
+        {
+            return self.lateral_item(before.clone(), item, kind, on, filterable, query, cx);
+        }
+        let filterable_right = filterable && !matches!(kind, JoinKind::Left | JoinKind::Full);
+        let right = match item {
+            FromItem::Range(range) => self.range(*range, filterable_right, query, cx)?,
+            FromItem::Join { kind, left: l, right: r, on, .. } => {
+                let keeps_left = filterable_right && !matches!(kind, JoinKind::Right | JoinKind::Full);
+                let l = self.join_item(None, l, JoinKind::Cross, None, keeps_left, query, cx)?;
+                self.join_item(Some(l), r, *kind, on.as_ref(), filterable_right, query, cx)?
+            }
+        };
+        let Some(left) = left else { return Ok(right) };
+        let is_inner = matches!(kind, JoinKind::Inner | JoinKind::Cross);
+        // Conditions of WHERE come down to the join later.
+        let conjuncts = on.map(conjuncts_of).unwrap_or_default().into_iter().chain(&cx.conjuncts);
+        match is_inner && self.effort.is_short() && looks_up(conjuncts, &left, &right) {
+            true => self.join(right, left, kind, on),
+            false => self.join(left, right, kind, on),
+        }
+    }
+
+    pub(super) fn join(&mut self, left: Rel, right: Rel, kind: JoinKind, on: Option<&Expr>) -> Result<Rel> {
+        let mut conjuncts: Vec<Expr> =
+            on.map(|on| conjuncts_of(on).into_iter().cloned().collect()).unwrap_or_default();
+        let (left, right) = self.side_subqueries(left, right, &mut conjuncts)?;
+        let mut scope = left.scope;
+        scope.columns.extend(right.scope.columns);
+        let (mut left, mut right) = (left.plan, right.plan);
+        // The rows of a short query keep the order of what is written first: that side is looked through, and the other
+        // one looked up in.
+        let kind = if kind == JoinKind::Left && self.effort.is_short() {
+            std::mem::swap(&mut left, &mut right);
+            JoinKind::Right
+        } else {
+            kind
+        };
+        let kind = match kind {
+            JoinKind::Cross | JoinKind::Inner => JoinType::Inner,
+            JoinKind::Left => JoinType::Left,
+            JoinKind::Right => JoinType::Right,
+            JoinKind::Full => JoinType::Full,
+        };
+        if matches!(kind, JoinType::Left | JoinType::Full) {
+            right = without_constants(right)?;
+        }
+        if matches!(kind, JoinType::Right | JoinType::Full) {
+            left = without_constants(left)?;
+        }
+        let builder = LogicalPlanBuilder::from(left);
+        let lowered = guarded(&conjuncts).iter().map(|e| self.expr(e, &scope)).collect::<Result<Vec<_>>>()?;
+        let builder = match (kind, lowered.is_empty()) {
+            (JoinType::Inner, true) => builder.cross_join(right),
+            (kind, true) => builder.join_on(right, kind, [datafusion::logical_expr::lit(true)]),
+            (kind, false) => builder.join_on(right, kind, lowered),
+        };
+        let plan = builder.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
+        Ok(Rel { plan, scope })
+    }
+
+    fn range(&mut self, range: FromIndex, filterable: bool, query: &Query, cx: &mut FromCx) -> Result<Rel> {
+        if let Some(pin) = cx.pins.get(&range).cloned() {
+            return self.pinned(range, pin, query, cx);
+        }
+        let entry = &query.ranges[range.0 as usize];
+        let all: Vec<PlanColumn> =
+            entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        match &entry.kind {
+            FromKind::Table(descriptor) => {
+                let Some(sample) = query.samples.iter().find(|s| s.range == range) else {
+                    return self.table(range, descriptor, filterable, query, cx);
+                };
+                let wanted = cx.wanted.entry(range).or_default();
+                if !wanted.contains(&ROW_KEY) {
+                    wanted.push(ROW_KEY);
+                }
+                let rel = self.table(range, descriptor, filterable, query, cx)?;
+                self.sampled(rel, range, sample)
+            }
+            FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
+            FromKind::Values(rows) => {
+                if rows.iter().flatten().any(has_subquery) {
+                    return self.computed_values(range, rows, &all, query);
+                }
+                let rows = rows
+                    .iter()
+                    .map(|row| row.iter().map(|e| compile(e, &|_| None)).collect::<Result<Vec<_>>>())
+                    .collect::<Result<Vec<_>>>()?;
+                self.leaf(range, Source::Values(Arc::new(rows)), all, query)
+            }
+            FromKind::Functions { calls, ordinality } => {
+                if calls.iter().any(|f| has_subquery(&f.call)) {
+                    let empty = self.one_row()?;
+                    return self.functions_over(empty, range, false, query);
+                }
+                let calls = calls.iter().map(|f| table_function(f, &|_| None)).collect::<Result<_>>()?;
+                let source = Source::Functions { calls: Arc::new(calls), ordinality: *ordinality };
+                self.leaf(range, source, all, query)
+            }
+            FromKind::Subquery { query: inner, .. } => {
+                let lowered = self.query(inner)?;
+                self.named(range, lowered.plan, &lowered.columns, query)
+            }
+            FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index } => {
+                self.cte(range, *levels_up, *index, query)
+            }
+            FromKind::Given(slot) => self.leaf(range, Source::Rows(self.env.given.get(*slot)?), all, query),
+            FromKind::Join { .. } => Err(SqlError::internal("the columns of a join in FROM")),
+        }
+    }
+
+    /// A FROM item that has one given row, or none.
+    fn pinned(
+        &self,
+        range: FromIndex,
+        pin: Option<FxHashMap<i16, Datum>>,
+        query: &Query,
+        cx: &FromCx,
+    ) -> Result<Rel> {
+        let numbers = cx.wanted.get(&range).cloned().unwrap_or_default();
+        let columns: Vec<PlanColumn> = numbers
+            .iter()
+            .map(|number| PlanColumn { name: self.name("c"), ty: column_type(query, range, *number) })
+            .collect();
+        let mut scope = Scope::default();
+        for (number, c) in numbers.iter().zip(&columns) {
+            scope.add(range, *number, &c.name, c.ty);
+        }
+        let value = |pin: &FxHashMap<i16, Datum>, number| pin.get(number).cloned().unwrap_or(Datum::Null);
+        let rows = pin.iter().map(|pin| numbers.iter().map(|number| value(pin, number)).collect()).collect();
+        let leaf = Leaf { source: Source::Rows(Arc::new(rows)), columns, env: self.env.clone() };
+        Ok(Rel { plan: self.scan(leaf)?, scope })
+    }
+
+    fn cte(&mut self, range: FromIndex, levels_up: u16, index: u32, query: &Query) -> Result<Rel> {
+        let frame = (self.frames.len() - 1).checked_sub(usize::from(levels_up));
+        let found = frame.and_then(|f| self.frames[f].get(index as usize)).cloned().flatten();
+        match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
+            Cte::Inline(body, frames) => {
+                let around = self.frames.split_off(frames);
+                let lowered = match reads_work_table(&body) {
+                    // Read once, its rounds come as they are asked for: a LIMIT ends them.
+                    true => self.recursive(&body, index as usize),
+                    false => self.query(&body),
+                };
+                self.frames.extend(around);
+                let lowered = lowered?;
+                self.named(range, lowered.plan, &lowered.columns, query)
+            }
+            Cte::Shared(shared, columns) => {
+                let columns = self.renamed(&columns);
+                self.leaf(range, Source::Shared(shared), columns, query)
+            }
+            Cte::Work(table, columns) => {
+                let columns = self.renamed(&columns);
+                self.leaf(range, Source::WorkTable(table), columns, query)
+            }
+        }
+    }
+
+    fn renamed(&self, columns: &[PlanColumn]) -> Vec<PlanColumn> {
+        columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect()
+    }
+
+    /// A plan whose columns are those of the range, in order.
+    fn named(
+        &self,
+        range: FromIndex,
+        plan: datafusion::logical_expr::LogicalPlan,
+        columns: &[PlanColumn],
+        query: &Query,
+    ) -> Result<Rel> {
+        let mut scope = Scope::default();
+        for (number, c) in numbers(query, range).zip(columns) {
+            scope.add(range, number, &c.name, c.ty);
+        }
+        Ok(Rel { plan, scope })
+    }
+
+    fn leaf(&self, range: FromIndex, source: Source, columns: Vec<PlanColumn>, query: &Query) -> Result<Rel> {
+        let leaf = Leaf { source, columns: columns.clone(), env: self.env.clone() };
+        self.named(range, self.scan(leaf)?, &columns, query)
+    }
+
+    pub(super) fn scan(&self, leaf: Leaf) -> Result<datafusion::logical_expr::LogicalPlan> {
+        let names: Vec<String> = leaf.columns.iter().map(|c| c.name.clone()).collect();
+        let table = self.name("t");
+        let source = provider_as_source(Arc::new(leaf));
+        let scan = LogicalPlanBuilder::scan(table.as_str(), source, None).map_err(from_df)?;
+        if names.is_empty() {
+            return scan.build().map_err(from_df);
+        }
+        // The table's name goes: columns are told apart by their own names.
+        let columns = names.iter().map(|name| {
+            datafusion::logical_expr::Expr::Column(datafusion::common::Column::new(
+                Some(table.as_str()),
+                name,
+            ))
+            .alias(name)
+        });
+        scan.project(columns.collect::<Vec<_>>()).and_then(LogicalPlanBuilder::build).map_err(from_df)
+    }
+
+    fn table(
+        &mut self,
+        range: FromIndex,
+        descriptor: &Descriptor,
+        filterable: bool,
+        query: &Query,
+        cx: &mut FromCx,
+    ) -> Result<Rel> {
+        let Descriptor::Table(table) = descriptor else {
+            return Err(SqlError::not_built(format!("reading \"{}\"", descriptor.name())));
+        };
+        let codec = TableCodec::new(table, &self.env.catalog)?;
+        let mine =
+            |e: &Expr| ranges(e) == [range] && !has_subquery(e) && !is_volatile(e) && !reads_system_column(e);
+        let mut taken = vec![];
+        if filterable {
+            (taken, cx.conjuncts) = std::mem::take(&mut cx.conjuncts).into_iter().partition(|e| mine(e));
+        }
+        let wanted = cx.wanted.get(&range).cloned().unwrap_or_default();
+        let width = codec.width();
+        let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
+        let Reached { read, bounds, rest } = self.reach(&codec, range, &taken)?;
+        let columns: Vec<PlanColumn> = positions
+            .iter()
+            .map(|at| {
+                let ty = system_type(*at, width).unwrap_or_else(|| codec.column_type(*at));
+                PlanColumn { name: self.name("c"), ty }
+            })
+            .collect();
+        let mut scope = Scope::default();
+        for (number, c) in wanted.iter().zip(&columns) {
+            scope.add(range, *number, &c.name, c.ty);
+        }
+        let (env, client) = (&self.env, self.client.clone());
+        let eval = env.eval(&client);
+        let size = table_size(&env.session.node.statistics, &env.view, &env.catalog, &read, &taken, &eval)?;
+        if matches!(read.access, Access::Rows(_)) {
+            self.effort.scans(size.all as u64);
+        }
+        let source = Source::Table(TableSource {
+            read: Arc::new(read),
+            positions,
+            shown: Arc::new(ShownScan {
+                alias: query.ranges[range.0 as usize].alias.clone(),
+                bounds,
+                rest: rest.clone(),
+            }),
+            filters: self.scan_filters(rest, &scope)?,
+            size: size.clone(),
+        });
+        cx.sizes.insert(range, size);
+        let plan = self.scan(Leaf { source, columns, env: self.env.clone() })?;
+        Ok(Rel { plan, scope })
+    }
+
+    /// The way to a table's rows: not by an index that names a large part of them.
+    fn reach(&self, codec: &Arc<TableCodec>, range: FromIndex, conditions: &[Expr]) -> Result<Reached> {
+        let reached = reach(codec, range, conditions, Indexes::All)?;
+        if reached.read.access.index().is_none() {
+            return Ok(reached);
+        }
+        let (env, client) = (&self.env, self.client.clone());
+        let (store, eval) = (&env.session.node.statistics, env.eval(&client));
+        let found = rows_passing(store, &env.view, codec, &reached.bounds, &eval)?;
+        match found > MOST_BY_INDEX && found * FETCH_COST > rows_of(store, &env.view, codec)? {
+            true => reach(codec, range, conditions, Indexes::Primary),
+            false => Ok(reached),
+        }
+    }
+
+    /// Conditions of a scan in their order: those that cannot fail pass over whole columns; from the first
+    /// other one on they are asked row by row, one after the other.
+    fn scan_filters(&self, conjuncts: Vec<Expr>, scope: &Scope) -> Result<Vec<DfExpr>> {
+        let mut safe: Option<DfExpr> = None;
+        let mut rest = conjuncts.into_iter().peekable();
+        while let Some(next) = rest.peek()
+            && let Some(native) = self.native(next, scope)?
+        {
+            safe = Some(safe.map_or(native.clone(), |all| all.and(native)));
+            rest.next();
+        }
+        let rest: Vec<Expr> = rest.collect();
+        let mut filters: Vec<DfExpr> = safe.into_iter().collect();
+        match rest.len() {
+            0 => {}
+            1 => filters.push(self.expr(&rest[0], scope)?),
+            _ => filters.push(self.expr(&Expr::new(ExprKind::And(rest), TypeRef::of(Oid::BOOL)), scope)?),
+        }
+        Ok(filters)
+    }
+}
+
+/// The place of a column in the row that a scan reads: system columns stand behind the table's own.
+fn slot(number: i16, width: usize) -> Result<usize> {
+    match number {
+        ROW_KEY => Ok(width + ROW_KEY_SLOT),
+        TABLE_OID..=-1 => Ok(width + usize::from(number.unsigned_abs())),
+        _ => usize::try_from(number - 1).map_err(|_| SqlError::internal("a column without a place")),
+    }
+}
+
+fn reads_system_column(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Column(c) if c.column < 0))
+}
+
+fn numbers(query: &Query, range: FromIndex) -> impl Iterator<Item = i16> {
+    query.ranges[range.0 as usize].columns.iter().map(|c| c.number)
+}
+
+pub(super) fn has_subquery(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)))
+}
+
+/// Columns that the query and the queries in it read of its ranges.
+pub(super) fn wanted_columns(query: &mut Query) -> Result<FxHashMap<FromIndex, Vec<i16>>> {
+    let mut wanted: FxHashMap<FromIndex, Vec<i16>> = FxHashMap::default();
+    rewrite::query(query, 0, &mut |e, depth| {
+        if let ExprKind::Column(c) = &e.kind
+            && c.levels_up == depth
+        {
+            let columns = wanted.entry(c.range).or_default();
+            if !columns.contains(&c.column) {
+                columns.push(c.column);
+            }
+        }
+        Ok(())
+    })?;
+    Ok(wanted)
+}
+
+/// Whether a condition speaks of both sides of a join and of nothing else, so that rows of the one are looked up for the
+/// other's.
+fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right: &Rel) -> bool {
+    conjuncts.any(|conjunct| {
+        let reads = ranges(conjunct);
+        let of = |rel: &Rel| reads.iter().filter(|range| rel.scope.has(**range)).count();
+        of(left) > 0 && of(right) > 0 && of(left) + of(right) == reads.len()
+    })
+}
+
+/// Conditions of inner joins are conditions of WHERE, as long as no outer join is above them.
+pub(super) fn take_inner_conditions(item: &mut FromItem, out: &mut Vec<Expr>) {
+    let FromItem::Join { kind, left, right, on, .. } = item else { return };
+    match kind {
+        JoinKind::Inner | JoinKind::Cross => {
+            if let Some(on) = on.take() {
+                out.extend(conjuncts_of(&on).into_iter().cloned());
+            }
+            take_inner_conditions(left, out);
+            take_inner_conditions(right, out);
+        }
+        JoinKind::Left => take_inner_conditions(left, out),
+        JoinKind::Right => take_inner_conditions(right, out),
+        JoinKind::Full => {}
+    }
+}
+
+/// Conjuncts in an order of evaluation that is safe: one that may fail also asks those that stand
+/// before it and read no other ranges, as PostgreSQL asks them one after the other.
+fn guarded(conjuncts: &[Expr]) -> Vec<Expr> {
+    let mut out: Vec<Expr> = vec![];
+    for (i, conjunct) in conjuncts.iter().enumerate() {
+        let reads = ranges(conjunct);
+        let guards: Vec<Expr> = match may_fail(conjunct) {
+            false => vec![],
+            true => conjuncts[..i]
+                .iter()
+                .filter(|g| ranges(g).iter().all(|r| reads.contains(r)) && !is_volatile(g))
+                .cloned()
+                .collect(),
+        };
+        if guards.is_empty() {
+            out.push(conjunct.clone());
+            continue;
+        }
+        let mut all = guards;
+        all.push(conjunct.clone());
+        out.push(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL)));
+    }
+    out
+}
+
+/// Whether evaluation can end in an error: everything but comparisons and their combinations.
+fn may_fail(e: &Expr) -> bool {
+    rewrite::any(e, &|e| match &e.kind {
+        ExprKind::Call { operator, .. } => {
+            let name = crate::registry::Registry::get().operator(*operator).map_or("", |o| o.name);
+            !matches!(name, "=" | "<>" | "<" | "<=" | ">" | ">=" | "~~" | "!~~" | "~~*" | "!~~*")
+        }
+        ExprKind::Cast { kind, .. } => !matches!(kind, crate::ir::CastKind::Relabel),
+        ExprKind::Case { .. } | ExprKind::Subquery(_) => true,
+        _ => false,
+    })
+}

@@ -1,0 +1,238 @@
+//! Items of FROM that read what stands before them, and subqueries in the conditions of joins.
+
+use super::from::{FromCx, has_subquery};
+use super::{Lowerer, Rel};
+use crate::exec::batch::leaf::PlanColumn;
+use crate::exec::batch::unary::{SetCalls, Work};
+use crate::expr::table_function;
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Target, rewrite,
+};
+use crate::resources::error::from_df;
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use datafusion::logical_expr::LogicalPlanBuilder;
+
+impl Lowerer {
+    /// Whether an item reads columns of items outside of it.
+    pub(super) fn is_lateral(&self, item: &FromItem, query: &Query) -> Result<bool> {
+        let mut inside = vec![];
+        ranges_of(item, &mut inside);
+        let mut lateral = false;
+        for range in &inside {
+            let outside = |c: &ColumnRef| !inside.contains(&c.range);
+            match &query.ranges[range.0 as usize].kind {
+                FromKind::Functions { calls, .. } => {
+                    for function in calls {
+                        rewrite::expr(&mut function.call.clone(), 0, &mut |e, depth| {
+                            lateral |=
+                                matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && outside(c));
+                            Ok(())
+                        })?;
+                    }
+                }
+                FromKind::Subquery { query: inner, .. } => {
+                    rewrite::query(&mut inner.as_ref().clone(), 0, &mut |e, depth| {
+                        lateral |=
+                            matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth + 1 && outside(c));
+                        Ok(())
+                    })?;
+                }
+                _ => {}
+            }
+        }
+        Ok(lateral)
+    }
+
+    /// Joins an item that reads columns of `left`.
+    #[expect(clippy::too_many_arguments, reason = "one recursive walk over FROM with its whole state")]
+    pub(super) fn lateral_item(
+        &mut self,
+        left: Rel,
+        item: &FromItem,
+        kind: JoinKind,
+        on: Option<&Expr>,
+        filterable: bool,
+        query: &Query,
+        cx: &mut FromCx,
+    ) -> Result<Rel> {
+        let inner = matches!(kind, JoinKind::Cross | JoinKind::Inner);
+        match item {
+            // a × (b ⋈ c) is (a × b) ⋈ c, when b is not the side that may be missing.
+            FromItem::Join { kind: join, left: first, right: second, on: condition, .. }
+                if inner && on.is_none() && !matches!(join, JoinKind::Right | JoinKind::Full) =>
+            {
+                let rel = self.join_item(Some(left), first, JoinKind::Cross, None, filterable, query, cx)?;
+                self.join_item(Some(rel), second, *join, condition.as_ref(), filterable, query, cx)
+            }
+            FromItem::Join { .. } => Err(SqlError::not_built("a lateral reference in this kind of join")),
+            FromItem::Range(range) => match &query.ranges[range.0 as usize].kind {
+                FromKind::Functions { .. } if inner || on.is_none_or(always) => {
+                    let rel = self.functions_over(left, *range, !inner, query)?;
+                    match on.filter(|on| !always(on)) {
+                        Some(on) => self.filter(rel, std::slice::from_ref(on)),
+                        None => Ok(rel),
+                    }
+                }
+                FromKind::Subquery { query: body, .. } if inner || on.is_none_or(always) => {
+                    self.lateral(left, *range, body, !inner, on.filter(|on| !always(on)))
+                }
+                _ if kind == JoinKind::Left => {
+                    let body = filtered(*range, on, query)?;
+                    self.lateral(left, *range, &body, true, None)
+                }
+                _ => Err(SqlError::internal("RIGHT or FULL JOIN with a lateral reference")),
+            },
+        }
+    }
+
+    /// The rows of functions beside each row that their arguments read.
+    pub(super) fn functions_over(
+        &mut self,
+        rel: Rel,
+        range: FromIndex,
+        outer: bool,
+        query: &Query,
+    ) -> Result<Rel> {
+        let entry = &query.ranges[range.0 as usize];
+        let FromKind::Functions { calls, ordinality } = &entry.kind else {
+            return Err(SqlError::internal("an item of FROM that is no function"));
+        };
+        let mut exprs: Vec<Expr> = calls.iter().map(|f| f.call.clone()).collect();
+        let mut rel = self.subqueries(rel, &mut exprs)?;
+        let columns = columns_of(&exprs);
+        let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
+        let functions = calls.iter().zip(exprs).map(|(function, call)| {
+            table_function(&crate::ir::TableFunction { call, ..function.clone() }, &slots)
+        });
+        let calls = functions.collect::<Result<Vec<_>>>()?;
+        let reads = columns.iter().map(|c| rel.scope.get(*c).map(|s| (s.column.clone(), s.ty.oid)));
+        let reads = reads.collect::<Result<Vec<_>>>()?;
+        let added: Vec<PlanColumn> =
+            entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        let work = Work::ProjectSet(SetCalls { calls, ordinality: *ordinality, outer });
+        let builder = self.unary(LogicalPlanBuilder::from(rel.plan), work, reads, added.clone())?;
+        rel.plan = builder.build().map_err(from_df)?;
+        for (c, made) in entry.columns.iter().zip(&added) {
+            rel.scope.add(range, c.number, &made.name, made.ty);
+        }
+        Ok(rel)
+    }
+
+    /// Computes the subqueries of a join's condition on the side whose columns they read.
+    pub(super) fn side_subqueries(
+        &mut self,
+        mut left: Rel,
+        mut right: Rel,
+        conjuncts: &mut [Expr],
+    ) -> Result<(Rel, Rel)> {
+        for conjunct in conjuncts.iter_mut().filter(|e| has_subquery(e)) {
+            let mut found = vec![];
+            rewrite::replace(conjunct, &mut |e| {
+                if !matches!(e.kind, ExprKind::Subquery(_)) {
+                    return Ok(None);
+                }
+                found.push(e.clone());
+                let number = found.len() as i16;
+                let place = ColumnRef { levels_up: 0, range: FromIndex(u32::MAX), column: number };
+                Ok(Some(Expr::new(ExprKind::Column(place), e.ty)))
+            })?;
+            let mut values = vec![];
+            for subquery in found {
+                let mut reads = vec![];
+                rewrite::expr(&mut subquery.clone(), 0, &mut |e, depth| {
+                    if let ExprKind::Column(c) = &e.kind
+                        && c.levels_up == depth
+                    {
+                        reads.push(ColumnRef { levels_up: 0, ..*c });
+                    }
+                    Ok(())
+                })?;
+                let covers = |rel: &Rel| reads.iter().all(|c| rel.scope.get(*c).is_ok());
+                let mut value = [subquery];
+                if covers(&left) {
+                    left = self.subqueries(left, &mut value)?;
+                } else if covers(&right) {
+                    right = self.subqueries(right, &mut value)?;
+                } else {
+                    return Err(SqlError::not_built(
+                        "a subquery over both sides in the condition of an outer join",
+                    ));
+                }
+                values.extend(value);
+            }
+            rewrite::replace(conjunct, &mut |e| {
+                Ok(match &e.kind {
+                    ExprKind::Column(c) if c.range == FromIndex(u32::MAX) => {
+                        values.get(c.column as usize - 1).cloned()
+                    }
+                    _ => None,
+                })
+            })?;
+        }
+        Ok((left, right))
+    }
+}
+
+fn always(e: &Expr) -> bool {
+    matches!(e.kind, ExprKind::Const(Datum::Bool(true)))
+}
+
+pub(super) fn ranges_of(item: &FromItem, out: &mut Vec<FromIndex>) {
+    match item {
+        FromItem::Range(range) => out.push(*range),
+        FromItem::Join { left, right, .. } => {
+            ranges_of(left, out);
+            ranges_of(right, out);
+        }
+    }
+}
+
+/// The columns that expressions read, each once.
+pub(super) fn columns_of(exprs: &[Expr]) -> Vec<ColumnRef> {
+    let mut columns: Vec<ColumnRef> = vec![];
+    for e in exprs {
+        e.walk(&mut |e| {
+            if let ExprKind::Column(c) = &e.kind
+                && !columns.contains(c)
+            {
+                columns.push(*c);
+            }
+        });
+    }
+    columns
+}
+
+/// `SELECT * FROM item WHERE on`, one level further in than the item.
+fn filtered(range: FromIndex, on: Option<&Expr>, query: &Query) -> Result<Query> {
+    let entry = &query.ranges[range.0 as usize];
+    let mut body =
+        Query { ranges: vec![FromEntry { ..entry.clone() }], filter: on.cloned(), ..Query::default() };
+    if let FromKind::Subquery { query, .. } = &mut body.ranges[0].kind {
+        rewrite::shift_ctes(query, 1)?;
+    }
+    let own = FromIndex(0);
+    // What the item and the condition read of the outer query is one level further out now.
+    rewrite::query(&mut body, 0, &mut |e, depth| {
+        if let ExprKind::Column(c) = &mut e.kind
+            && c.levels_up >= depth
+        {
+            *c = match c.levels_up == depth && c.range == range {
+                true => ColumnRef { range: own, ..*c },
+                false => ColumnRef { levels_up: c.levels_up + 1, ..*c },
+            };
+        }
+        Ok(())
+    })?;
+    body.from = vec![FromItem::Range(own)];
+    body.targets = entry
+        .columns
+        .iter()
+        .map(|c| {
+            let column = ColumnRef { levels_up: 0, range: own, column: c.number };
+            let expr = Expr::new(ExprKind::Column(column), c.ty);
+            Target { expr, name: c.name.clone(), origin: None, junk: false }
+        })
+        .collect();
+    Ok(body)
+}

@@ -1,0 +1,148 @@
+//! The order of inner joins: the two items whose join gives the fewest rows come together first, then
+//! the next two, until one is left. Conditions are used where both of their sides are there.
+
+use super::expr::ranges;
+use super::{Lowerer, Rel};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, JoinKind};
+use crate::plan::TableSize;
+use crate::registry::Registry;
+use crate::types::TypeRef;
+use crate::{Oid, Result};
+use rustc_hash::FxHashMap;
+
+/// Rows of an item that nothing is known of: a subquery, a function.
+const UNKNOWN_ROWS: f64 = 1000.0;
+
+pub(super) type Sizes = FxHashMap<FromIndex, TableSize>;
+
+/// Below so many rows an inner join keeps the order of the item that is written first.
+const FEW_ROWS: f64 = 10_000.0;
+
+/// Items joined so far.
+struct Part {
+    /// The first of them in FROM.
+    place: usize,
+    rel: Rel,
+    ranges: Vec<FromIndex>,
+    rows: f64,
+}
+
+/// An equality between columns of two items.
+struct Edge {
+    conjunct: usize,
+    left: ColumnRef,
+    right: ColumnRef,
+}
+
+impl Lowerer {
+    /// Joins all items; takes the conjuncts that became join conditions.
+    pub(super) fn join_in_order(
+        &mut self,
+        items: Vec<(Rel, Vec<FromIndex>)>,
+        conjuncts: &mut Vec<Expr>,
+        sizes: &Sizes,
+    ) -> Result<Option<Rel>> {
+        let rows = |ranges: &[FromIndex]| match ranges {
+            [only] => sizes.get(only).map_or(UNKNOWN_ROWS, |size| size.passing.max(1.0)),
+            _ => UNKNOWN_ROWS,
+        };
+        let part = |(place, (rel, ranges)): (usize, (Rel, Vec<FromIndex>))| Part {
+            place,
+            rows: rows(&ranges),
+            rel,
+            ranges,
+        };
+        let mut parts: Vec<Part> = items.into_iter().enumerate().map(part).collect();
+        let edges: Vec<Edge> = conjuncts.iter().enumerate().filter_map(|(i, e)| edge(i, e)).collect();
+        let mut used = vec![];
+        while parts.len() > 1 {
+            let (a, b, rows) = cheapest(&parts, &edges, sizes);
+            let right = parts.remove(b);
+            let left = parts.remove(a);
+            // The left side is the one that a hash table is made of: of many rows the smaller one.
+            let keeps = match left.rows.max(right.rows) < FEW_ROWS {
+                // Without a condition there is no looking up: all rows of one side go with each of the other's.
+                true => is_conditional(conjuncts, &left, &right) == (left.place > right.place),
+                false => left.rows <= right.rows,
+            };
+            let (left, right) = if keeps { (left, right) } else { (right, left) };
+            let place = left.place.min(right.place);
+            let between = edges.iter().filter(|edge| connects(edge, &left, &right));
+            let between: Vec<usize> = between.map(|edge| edge.conjunct).collect();
+            let on: Vec<Expr> = between.iter().map(|at| conjuncts[*at].clone()).collect();
+            let on = (!on.is_empty()).then(|| Expr::new(ExprKind::And(on), TypeRef::of(Oid::BOOL)));
+            used.extend(between);
+            let rel = self.join(left.rel, right.rel, JoinKind::Inner, on.as_ref())?;
+            parts.push(Part { place, rel, ranges: [left.ranges, right.ranges].concat(), rows });
+        }
+        let mut at = 0;
+        conjuncts.retain(|_| {
+            at += 1;
+            !used.contains(&(at - 1))
+        });
+        Ok(parts.pop().map(|part| part.rel))
+    }
+}
+
+/// Whether a condition speaks of two parts and of nothing else.
+fn is_conditional(conjuncts: &[Expr], a: &Part, b: &Part) -> bool {
+    conjuncts.iter().any(|conjunct| {
+        let reads = ranges(conjunct);
+        let of = |part: &Part| reads.iter().filter(|range| part.ranges.contains(range)).count();
+        of(a) > 0 && of(b) > 0 && of(a) + of(b) == reads.len()
+    })
+}
+
+fn connects(edge: &Edge, a: &Part, b: &Part) -> bool {
+    let holds = |part: &Part, c: ColumnRef| part.ranges.contains(&c.range);
+    holds(a, edge.left) && holds(b, edge.right) || holds(b, edge.left) && holds(a, edge.right)
+}
+
+/// Positions of the pair to join next (ascending), and the rows that it gives. Pairs with a condition
+/// between them come before all others.
+fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64) {
+    let mut best: Option<(bool, f64, usize, usize)> = None;
+    for b in 1..parts.len() {
+        for a in 0..b {
+            let between: Vec<&Edge> = edges.iter().filter(|e| connects(e, &parts[a], &parts[b])).collect();
+            let rows = (parts[a].rows * parts[b].rows * selectivity(&between, sizes)).max(1.0);
+            let candidate = (between.is_empty(), rows, a, b);
+            if best.is_none_or(|best| (candidate.0, candidate.1) < (best.0, best.1)) {
+                best = Some(candidate);
+            }
+        }
+    }
+    best.map_or((0, 1, UNKNOWN_ROWS), |(_, rows, a, b)| (a, b, rows))
+}
+
+/// The share of all pairs of rows that equalities let through: one in as many as the side with more
+/// values has. Equalities over a whole unique key count together, as its rows are one of a kind.
+fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
+    let distinct = |c: ColumnRef| {
+        let size = sizes.get(&c.range);
+        size.map_or(UNKNOWN_ROWS, |size| size.distinct.get(&c.column).copied().unwrap_or(size.all)).max(1.0)
+    };
+    let apart: f64 = edges.iter().map(|e| 1.0 / distinct(e.left).max(distinct(e.right))).product();
+    let by_key = sizes.iter().flat_map(|(range, size)| {
+        let equal = |column: &i16| {
+            let is = |c: ColumnRef| c.range == *range && c.column == *column;
+            edges.iter().any(|e| is(e.left) || is(e.right))
+        };
+        let whole = size.keys.iter().any(|key| !key.is_empty() && key.iter().all(equal));
+        whole.then(|| 1.0 / size.all.max(1.0))
+    });
+    by_key.fold(apart, f64::max)
+}
+
+fn edge(conjunct: usize, e: &Expr) -> Option<Edge> {
+    let ExprKind::Call { operator, args, .. } = &e.kind else { return None };
+    let [left, right] = &args[..] else { return None };
+    if Registry::get().operator(*operator)?.name != "=" || ranges(e).len() != 2 {
+        return None;
+    }
+    let column = |e: &Expr| match &e.kind {
+        ExprKind::Column(c) if c.levels_up == 0 => Some(*c),
+        _ => None,
+    };
+    Some(Edge { conjunct, left: column(left)?, right: column(right)? })
+}

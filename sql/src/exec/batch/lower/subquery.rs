@@ -1,0 +1,275 @@
+//! Subqueries in expressions and lateral FROM items become Apply; their outer columns become
+//! parameters. Set-returning functions of a select list become ProjectSet.
+
+use super::lateral::columns_of;
+use super::{Lowerer, Rel, Scope};
+use crate::exec::batch::apply::{ApplyNode, OuterColumn, OuterColumns};
+use crate::exec::batch::env::QueryEnv;
+use crate::exec::batch::leaf::PlanColumn;
+use crate::exec::batch::subplan::{Kind, SubPlan};
+use crate::exec::batch::unary::{SetCalls, Work};
+use crate::expr::row_comparison;
+use crate::expr::set_function::set_function;
+use crate::ir::rewrite::{self, Asked};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Query, Subquery, SubqueryId, SubqueryKind};
+use crate::plan::order::key_class;
+use crate::registry::Registry;
+use crate::resources::error::from_df;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+use datafusion::common::Column;
+use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
+use std::cell::Cell;
+use std::sync::Arc;
+
+impl Lowerer {
+    /// Adds the values of all subqueries in `exprs` to the rows; columns stand in their places.
+    pub(super) fn subqueries(&mut self, mut rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
+        let mut known: Vec<(SubqueryId, Option<String>, Expr)> = vec![];
+        for e in exprs {
+            while let Some(Asked { subquery, ty, guard }) = rewrite::take_subquery(e) {
+                let id = subquery.id;
+                let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
+                // Copies of one subquery are one value, where it was asked for.
+                let same = |of: &&(SubqueryId, Option<String>, Expr)| {
+                    of.0 == id && (of.1.is_none() || of.1 == print)
+                };
+                let value = match known.iter().find(same) {
+                    Some((.., value)) => value.clone(),
+                    None => {
+                        let value = self.apply(&mut rel, subquery, ty, guard)?;
+                        known.push((id, print, value.clone()));
+                        value
+                    }
+                };
+                rewrite::replace(e, &mut |e| Ok(matches!(e.kind, ExprKind::Default).then(|| value.clone())))?;
+            }
+        }
+        Ok(rel)
+    }
+
+    fn apply(&mut self, rel: &mut Rel, subquery: Subquery, ty: TypeRef, guard: Option<Expr>) -> Result<Expr> {
+        let Subquery { kind, mut query, .. } = subquery;
+        if matches!(kind, SubqueryKind::Scalar)
+            && let Some(value) = self.unnest_aggregate(rel, &query, ty)?
+        {
+            return Ok(value);
+        }
+        let mut outer = self.outer_columns(&mut query, &rel.scope)?;
+        let (lowered, env) = self.nested(&query)?;
+        let mut left_count = 0;
+        let kind = match kind {
+            SubqueryKind::Scalar => Kind::Scalar,
+            SubqueryKind::Exists => Kind::Exists,
+            SubqueryKind::Array => {
+                let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem);
+                Kind::Array(element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?)
+            }
+            SubqueryKind::Quantified { all, mut left, op, functions, negated } => {
+                *rel = self.subqueries(rel.clone(), &mut left)?;
+                let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();
+                let same = left
+                    .iter()
+                    .zip(&lowered.columns)
+                    .all(|(l, r)| l.ty.oid == r.ty.oid && key_class(l.ty.oid, &self.env.catalog).is_ok());
+                let hashed = !all
+                    && same
+                    && left.len() == lowered.columns.len()
+                    && functions.iter().all(|f| is_equality(*f));
+                let rights: Vec<TypeRef> = lowered.columns.iter().map(|c| c.ty).collect();
+                let comparison = row_comparison(&types, &rights, op, &functions)?;
+                left_count = left.len();
+                outer.extend(self.left_columns(rel, &left)?);
+                Kind::Quantified { all, negated, comparison, hashed }
+            }
+        };
+        let guard = match guard {
+            Some(guard) => self.left_columns(rel, &[guard])?.pop().map(|guard| guard.column),
+            None => None,
+        };
+        let has_effects = self.query_has_effects(&query);
+        let sub =
+            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
+        let name = self.name("q");
+        let added = vec![PlanColumn { name: name.clone(), ty }];
+        let reads = OuterColumns { columns: outer, left: left_count, guard };
+        let node = ApplyNode::new(rel.plan.clone(), sub, reads, added, self.env.clone());
+        rel.plan = LogicalPlan::Extension(Extension { node: Arc::new(node.map_err(from_df)?) });
+        let mut scope = std::mem::take(&mut rel.scope);
+        let value = self.made(&name, ty, &mut scope);
+        rel.scope = scope;
+        Ok(value)
+    }
+
+    /// Expressions, as the left side of a comparison, as columns of the rows.
+    fn left_columns(&self, rel: &mut Rel, left: &[Expr]) -> Result<Vec<OuterColumn>> {
+        let mut exprs: Vec<DfExpr> = rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
+        let mut columns = vec![];
+        for e in left {
+            let name = self.name("v");
+            exprs.push(self.expr(e, &rel.scope)?.alias(&name));
+            columns.push(OuterColumn { column: Column::from_name(name), ty: e.ty.oid });
+        }
+        let projected = LogicalPlanBuilder::from(rel.plan.clone()).project(exprs);
+        rel.plan = projected.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
+        Ok(columns)
+    }
+
+    /// Turns the columns of this query that `query` reads into parameters; answers them in order.
+    fn outer_columns(&self, query: &mut Query, scope: &Scope) -> Result<Vec<OuterColumn>> {
+        let mut found: Vec<ColumnRef> = vec![];
+        let mut outer = vec![];
+        rewrite::query(query, 0, &mut |e, depth| {
+            let ExprKind::Column(c) = &e.kind else { return Ok(()) };
+            if c.levels_up != depth + 1 {
+                return Ok(());
+            }
+            let plain = ColumnRef { levels_up: 0, ..*c };
+            let at = match found.iter().position(|f| *f == plain) {
+                Some(at) => at,
+                None => {
+                    let column = scope.get(plain)?;
+                    outer.push(OuterColumn { column: column.column.clone(), ty: column.ty.oid });
+                    found.push(plain);
+                    found.len() - 1
+                }
+            };
+            let number = u16::try_from(self.params + at + 1)
+                .map_err(|_| SqlError::internal("too many parameters and outer columns"))?;
+            e.kind = ExprKind::Param(number);
+            Ok(())
+        })?;
+        Ok(outer)
+    }
+
+    /// Plans a subquery with an environment of its own.
+    fn nested(&self, query: &Query) -> Result<(super::Lowered, Arc<QueryEnv>)> {
+        let env = self.env.nested();
+        let mut most = self.params;
+        let mut copy = query.clone();
+        rewrite::query(&mut copy, 0, &mut |e, _| {
+            if let ExprKind::Param(n) = e.kind {
+                most = most.max(usize::from(n));
+            }
+            Ok(())
+        })?;
+        let mut lowerer = Lowerer {
+            env: env.clone(),
+            client: self.client.clone(),
+            params: most,
+            frames: self.frames.clone(),
+            next: self.next.clone(),
+            effort: self.effort.clone(),
+            depth: Cell::new(self.depth.get()),
+            pins: Default::default(),
+        };
+        Ok((lowerer.query(query)?, env))
+    }
+
+    /// `left [LEFT] JOIN LATERAL (query)`; a condition only without LEFT.
+    pub(super) fn lateral(
+        &mut self,
+        left: Rel,
+        range: FromIndex,
+        query: &Query,
+        outer_join: bool,
+        on: Option<&Expr>,
+    ) -> Result<Rel> {
+        let mut query = query.clone();
+        let outer = self.outer_columns(&mut query, &left.scope)?;
+        let (lowered, env) = self.nested(&query)?;
+        let added: Vec<PlanColumn> =
+            lowered.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        let kind = Kind::Lateral { outer: outer_join };
+        let has_effects = self.query_has_effects(&query);
+        let sub =
+            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
+        let reads = OuterColumns { columns: outer, left: 0, guard: None };
+        let node = ApplyNode::new(left.plan, sub, reads, added.clone(), self.env.clone()).map_err(from_df)?;
+        let mut scope = left.scope;
+        for (i, c) in added.iter().enumerate() {
+            scope.add(range, i as i16 + 1, &c.name, c.ty);
+        }
+        let rel = Rel { plan: LogicalPlan::Extension(Extension { node: Arc::new(node) }), scope };
+        match (outer_join, on) {
+            (false, Some(on)) => self.filter(rel, std::slice::from_ref(on)),
+            _ => Ok(rel),
+        }
+    }
+
+    /// Set-returning functions of a select list: rows multiply, columns stand in the calls' places.
+    /// Calls inside of calls run first; those of one depth run side by side.
+    pub(super) fn set_calls(&mut self, mut rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
+        loop {
+            let calls = innermost_calls(exprs)?;
+            if calls.is_empty() {
+                return Ok(rel);
+            }
+            let values;
+            (rel, values) = self.set_calls_of_one_depth(rel, &calls)?;
+            exprs.iter_mut().try_for_each(|e| replace_calls(e, &calls, &values))?;
+        }
+    }
+
+    /// Runs calls side by side; their values as columns.
+    pub(super) fn set_calls_of_one_depth(
+        &mut self,
+        mut rel: Rel,
+        calls: &[(String, Expr)],
+    ) -> Result<(Rel, Vec<Expr>)> {
+        let columns = columns_of(&calls.iter().map(|(_, call)| call.clone()).collect::<Vec<_>>());
+        let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
+        let functions =
+            calls.iter().map(|(_, call)| set_function(call, &slots)).collect::<Result<Vec<_>>>()?;
+        let reads = columns.iter().map(|c| rel.scope.get(*c).map(|s| (s.column.clone(), s.ty.oid)));
+        let reads = reads.collect::<Result<Vec<_>>>()?;
+        let added: Vec<PlanColumn> =
+            calls.iter().map(|(_, call)| PlanColumn { name: self.name("r"), ty: call.ty }).collect();
+        let work = Work::ProjectSet(SetCalls { calls: functions, ordinality: false, outer: false });
+        let builder = self.unary(LogicalPlanBuilder::from(rel.plan), work, reads, added.clone())?;
+        rel.plan = builder.build().map_err(from_df)?;
+        let mut scope = std::mem::take(&mut rel.scope);
+        let values: Vec<Expr> = added.iter().map(|c| self.made(&c.name, c.ty, &mut scope)).collect();
+        rel.scope = scope;
+        Ok((rel, values))
+    }
+}
+
+/// Puts the columns that hold the calls' values in the places of the calls.
+pub(super) fn replace_calls(e: &mut Expr, calls: &[(String, Expr)], values: &[Expr]) -> Result<()> {
+    rewrite::replace(e, &mut |e| {
+        if !matches!(e.kind, ExprKind::SetCall { .. }) {
+            return Ok(None);
+        }
+        let print = rewrite::fingerprint(e)?;
+        Ok(calls.iter().position(|(known, _)| *known == print).map(|at| values[at].clone()))
+    })
+}
+
+/// The set-returning calls without such calls in their arguments, each once.
+pub(super) fn innermost_calls(exprs: &[Expr]) -> Result<Vec<(String, Expr)>> {
+    let is_call = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
+    let mut calls: Vec<(String, Expr)> = vec![];
+    let mut failed = None;
+    for e in exprs {
+        e.walk(&mut |e| {
+            let ExprKind::SetCall { args, .. } = &e.kind else { return };
+            if args.iter().any(|a| rewrite::any(a, &is_call)) {
+                return;
+            }
+            match rewrite::fingerprint(e) {
+                Ok(print) if !calls.iter().any(|(known, _)| *known == print) => {
+                    calls.push((print, e.clone()));
+                }
+                Ok(_) => {}
+                Err(error) => failed = Some(error),
+            }
+        });
+    }
+    failed.map_or(Ok(calls), Err)
+}
+
+/// Whether a function is the `=` of one type.
+fn is_equality(function: Oid) -> bool {
+    Registry::get().equality(function).is_some_and(|o| o.left == o.right)
+}

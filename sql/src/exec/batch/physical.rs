@@ -1,0 +1,107 @@
+//! From a plan of DataFusion to operators that can run, ours among them.
+
+use super::apply::ApplyNode;
+use super::in_order::in_written_order;
+use super::recursive::RecursiveNode;
+use super::sort::without_large_heaps;
+use super::unary::UnaryNode;
+use super::up_to_error::up_to_errors;
+use crate::Result;
+use crate::resources::Engine;
+use crate::resources::engine::{Batches, Threads};
+use crate::resources::error::from_df;
+use async_trait::async_trait;
+use datafusion::catalog::Session;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::SessionState;
+use datafusion::execution::context::QueryPlanner;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{LogicalPlan, UserDefinedLogicalNode};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use std::sync::Arc;
+
+/// A planned query.
+pub(crate) struct Planned {
+    pub(super) plan: Arc<dyn ExecutionPlan>,
+
+    threads: Threads,
+}
+
+impl Planned {
+    /// Optimises a plan and makes it runnable.
+    pub(super) async fn new(engine: &Engine, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
+        let plan = engine.session(threads).create_physical_plan(logical).await.and_then(without_large_heaps);
+        let plan = match threads {
+            Threads::Short => plan.and_then(in_written_order),
+            Threads::One | Threads::All => plan,
+        };
+        Ok(Planned { plan: plan.map_err(from_df)?, threads })
+    }
+
+    pub(super) fn start(&self, engine: &Engine) -> Result<Batches> {
+        engine.start(self.plan.clone(), self.threads)
+    }
+
+    /// The same for a client, who gets the rows before an error if the query is short.
+    pub(super) fn for_client(mut self) -> Result<Planned> {
+        if self.threads == Threads::Short {
+            self.plan = up_to_errors(self.plan).map_err(from_df)?;
+        }
+        Ok(self)
+    }
+}
+
+/// DataFusion's planner with our operators.
+pub(crate) fn planner(inner: Option<SessionState>) -> Arc<dyn QueryPlanner + Send + Sync> {
+    Arc::new(Planner { inner })
+}
+
+#[derive(Debug)]
+pub(crate) struct Planner {
+    inner: Option<SessionState>,
+}
+
+#[async_trait]
+impl QueryPlanner for Planner {
+    async fn create_physical_plan(
+        &self,
+        logical: &LogicalPlan,
+        state: &dyn Session,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Extensions {
+            inner: self.inner.clone(),
+        })]);
+        planner.create_physical_plan(logical, state).await
+    }
+}
+
+struct Extensions {
+    inner: Option<SessionState>,
+}
+
+#[async_trait]
+impl ExtensionPlanner for Extensions {
+    async fn plan_extension(
+        &self,
+        _: &dyn PhysicalPlanner,
+        node: &dyn UserDefinedLogicalNode,
+        _: &[&LogicalPlan],
+        inputs: &[Arc<dyn ExecutionPlan>],
+        state: &dyn Session,
+        _: &PhysicalPlanningContext,
+    ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
+        let [input] = inputs else { return Ok(None) };
+        let state = self.inner.as_ref().map_or(state, |inner| inner as &dyn Session);
+        if let Some(apply) = node.as_any().downcast_ref::<ApplyNode>() {
+            return apply.physical(input.clone(), state).await.map(Some);
+        }
+        if let Some(unary) = node.as_any().downcast_ref::<UnaryNode>() {
+            return unary.physical(input.clone()).map(Some);
+        }
+        if let Some(recursive) = node.as_any().downcast_ref::<RecursiveNode>() {
+            return recursive.physical(input.clone(), state).await.map(Some);
+        }
+        Ok(None)
+    }
+}

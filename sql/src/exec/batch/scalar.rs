@@ -1,0 +1,191 @@
+//! A compiled expression as a function of DataFusion: the whole tree runs a row at a time over the
+//! columns that it reads, so that every path gives the same values and errors.
+
+use super::column::{ColumnBuilder, ColumnReader, arrow_type};
+use super::env::QueryEnv;
+use crate::expr::Compiled;
+use crate::resources::error::to_df;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result};
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::logical_expr::{
+    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
+use datafusion::scalar::ScalarValue;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// One expression tree. Slots of the compiled form are the positions of its arguments.
+#[derive(Debug)]
+struct RowExpression {
+    /// Names it apart from every other expression of the process.
+    id: u64,
+    name: String,
+    compiled: Compiled,
+    args: Vec<Oid>,
+    returns: Oid,
+    env: Arc<QueryEnv>,
+    signature: Signature,
+    /// Gives a new value for every row, even without arguments.
+    volatile: bool,
+    /// Answers for values of the only argument that were seen before.
+    memo: Mutex<Memo>,
+}
+
+/// Values of one integer-like argument and what the expression answers for them: days, keys and codes
+/// repeat, and an answer costs more than looking it up.
+#[derive(Debug, Default)]
+struct Memo {
+    /// The parameters it holds for; an Apply changes them.
+    params: Option<Arc<[Datum]>>,
+    answers: FxHashMap<i64, Datum>,
+}
+
+/// Most answers that an expression keeps.
+const MEMO: usize = 10_000;
+
+/// Wraps an expression over arguments of the types `args`.
+pub(super) fn row_function(
+    compiled: Compiled,
+    args: Vec<Oid>,
+    returns: TypeRef,
+    volatile: bool,
+    env: &Arc<QueryEnv>,
+) -> ScalarUDF {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    let id = NEXT.fetch_add(1, Ordering::Relaxed);
+    // An expression without columns must not be computed while planning: its error may never be due.
+    let volatility = if volatile || args.is_empty() { Volatility::Volatile } else { Volatility::Immutable };
+    let signature = match args.len() {
+        0 => Signature::nullary(volatility),
+        n => Signature::any(n, volatility),
+    };
+    ScalarUDF::new_from_impl(RowExpression {
+        id,
+        name: format!("expr{id}"),
+        compiled,
+        args,
+        returns: returns.oid,
+        env: env.clone(),
+        signature,
+        volatile,
+        memo: Mutex::default(),
+    })
+}
+
+/// Whether an expression gives something new, or does something, each time it runs.
+pub(super) fn is_volatile(expr: &Arc<dyn PhysicalExpr>) -> bool {
+    let found = expr.exists(|part| {
+        let call = part.downcast_ref::<ScalarFunctionExpr>();
+        let own = call.and_then(|call| call.fun().inner().downcast_ref::<RowExpression>());
+        Ok(own.is_some_and(|own| own.volatile))
+    });
+    found.unwrap_or(true)
+}
+
+impl PartialEq for RowExpression {
+    fn eq(&self, other: &RowExpression) -> bool {
+        self.id == other.id
+    }
+}
+
+impl Eq for RowExpression {}
+
+impl Hash for RowExpression {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.id.hash(state);
+    }
+}
+
+impl RowExpression {
+    fn rows(&self, arrays: &[ArrayRef], rows: usize) -> Result<ArrayRef> {
+        let readers = arrays
+            .iter()
+            .zip(&self.args)
+            .map(|(array, ty)| ColumnReader::new(array, *ty))
+            .collect::<Result<Vec<_>>>()?;
+        let params = self.env.params();
+        let eval = self.env.eval(&params);
+        let mut row = vec![Datum::Null; readers.len()];
+        let mut builder = ColumnBuilder::new(self.returns, rows);
+        if let ([reader], false) = (&readers[..], self.volatile)
+            && let Some(mut memo) = self.memo.try_lock()
+            && reader.integer(0).is_some()
+        {
+            memo.hold_for(&params);
+            for at in 0..rows {
+                self.env.cancel.check()?;
+                let answer = memo.answer(reader, at, |value| self.compiled.eval(&eval, &[value]))?;
+                builder.push(&answer)?;
+            }
+            return Ok(builder.finish());
+        }
+        for at in 0..rows {
+            self.env.cancel.check()?;
+            for (slot, reader) in row.iter_mut().zip(&readers) {
+                *slot = reader.get(at)?;
+            }
+            builder.push(&self.compiled.eval(&eval, &row)?)?;
+        }
+        Ok(builder.finish())
+    }
+}
+
+impl Memo {
+    fn hold_for(&mut self, params: &Arc<[Datum]>) {
+        if !self.params.as_ref().is_some_and(|held| Arc::ptr_eq(held, params)) {
+            self.answers.clear();
+            self.params = Some(params.clone());
+        }
+    }
+
+    fn answer(
+        &mut self,
+        reader: &ColumnReader<'_>,
+        row: usize,
+        compute: impl Fn(Datum) -> Result<Datum>,
+    ) -> Result<Datum> {
+        let value = reader.get(row)?;
+        let Some(key) = reader.integer(row).filter(|_| !value.is_null()) else { return compute(value) };
+        if let Some(answer) = self.answers.get(&key) {
+            return Ok(answer.clone());
+        }
+        let answer = compute(value)?;
+        if self.answers.len() < MEMO {
+            self.answers.insert(key, answer.clone());
+        }
+        Ok(answer)
+    }
+}
+
+impl ScalarUDFImpl for RowExpression {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(arrow_type(self.returns))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let once = !self.volatile && args.args.iter().all(|a| matches!(a, ColumnarValue::Scalar(_)));
+        let rows = if once { 1 } else { args.number_rows };
+        let arrays = args.args.iter().map(|a| a.to_array(rows)).collect::<DfResult<Vec<_>>>()?;
+        let array = self.rows(&arrays, rows).map_err(to_df)?;
+        Ok(match once {
+            true => ColumnarValue::Scalar(ScalarValue::try_from_array(&array, 0)?),
+            false => ColumnarValue::Array(array),
+        })
+    }
+}

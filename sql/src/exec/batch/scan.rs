@@ -1,0 +1,201 @@
+//! Reads a table into columns, by several threads when it is large.
+//!
+//! `input` gives the columns of the table's rows in batches; those of a large table come by `piece`: from blocks
+//! of rows (`decode`), or from what an earlier scan left in memory (`columns`). `run` passes the filters over
+//! them and gathers what is left into full batches.
+
+mod input;
+mod piece;
+mod run;
+
+use super::decode::shows_writers;
+use super::env::QueryEnv;
+use super::leaf::{PlanColumn, ShownScan, adapt_df, schema_of};
+use crate::plan::{Access, TableRead, TableSize};
+use crate::resources::error::to_df;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::stats::Precision;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result as DfResult, Statistics};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion::physical_plan::filter_pushdown::{
+    ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
+};
+use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
+use futures::stream;
+use input::{Input, Pieces};
+use run::Running;
+use std::fmt;
+use std::sync::Arc;
+
+pub(super) use run::{KEPT, REMOVED};
+
+/// Rows below which one partition reads a table, whatever the rest of the query does.
+const ONE_PARTITION: f64 = 50_000.0;
+
+/// What a scan reads, and what it hands on.
+#[derive(Clone, Debug)]
+pub(super) struct ScanPlan {
+    pub(super) read: Arc<TableRead>,
+    /// Columns to decode, and their positions in the table.
+    pub(super) columns: Vec<PlanColumn>,
+    pub(super) positions: Vec<usize>,
+    /// Conditions over the decoded columns, asked one after the other.
+    pub(super) filters: Vec<Arc<dyn PhysicalExpr>>,
+    /// Which of the decoded columns go out.
+    pub(super) output: Vec<usize>,
+    /// Conditions over the columns that go out, of operators above: rows that fail them are not needed.
+    pub(super) dynamic_filters: Vec<Arc<dyn PhysicalExpr>>,
+    pub(super) size: TableSize,
+    pub(super) shown: Arc<ShownScan>,
+}
+
+#[derive(Debug)]
+pub(super) struct ScanExec {
+    plan: Arc<ScanPlan>,
+    env: Arc<QueryEnv>,
+    partitions: usize,
+    /// The table is read in pieces, whose columns may be in memory.
+    by_pieces: bool,
+    /// What the partitions of one run share.
+    pieces: Arc<Pieces>,
+    properties: Arc<PlanProperties>,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+impl ScanExec {
+    pub(super) fn new(plan: ScanPlan, env: Arc<QueryEnv>, partitions: usize) -> ScanExec {
+        let plain = !shows_writers(&plan.positions, plan.read.codec.width());
+        let large = matches!(plan.read.access, Access::Rows(_)) && plan.size.all >= ONE_PARTITION && plain;
+        let partitions = if large { partitions } else { 1 };
+        // A part of a table may be a few rows, read again and again by one thread.
+        let by_pieces = large && (partitions > 1 || plan.read.access.is_whole());
+        let output: Vec<PlanColumn> = plan.output.iter().map(|at| plan.columns[*at].clone()).collect();
+        let properties = PlanProperties::new(
+            EquivalenceProperties::new(schema_of(&output)),
+            Partitioning::UnknownPartitioning(partitions),
+            EmissionType::Incremental,
+            Boundedness::Bounded,
+        );
+        ScanExec {
+            plan: Arc::new(plan),
+            env,
+            partitions,
+            by_pieces,
+            pieces: Arc::default(),
+            properties: Arc::new(properties),
+            metrics: ExecutionPlanMetricsSet::new(),
+        }
+    }
+
+    pub(super) fn plan(&self) -> &ScanPlan {
+        &self.plan
+    }
+
+    pub(super) fn is_parallel(&self) -> bool {
+        self.partitions > 1
+    }
+
+    /// The same scan with nothing run yet.
+    fn fresh(&self, dynamic_filters: Vec<Arc<dyn PhysicalExpr>>) -> ScanExec {
+        let plan = ScanPlan { dynamic_filters, ..(*self.plan).clone() };
+        ScanExec::new(plan, self.env.clone(), self.partitions)
+    }
+}
+
+impl DisplayAs for ScanExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Scan on {}", self.plan.read.codec.table.name)
+    }
+}
+
+impl ExecutionPlan for ScanExec {
+    fn name(&self) -> &str {
+        "ScanExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        vec![]
+    }
+
+    fn apply_expressions(
+        &self,
+        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        for filter in &self.plan.dynamic_filters {
+            if visit(filter)? == TreeNodeRecursion::Stop {
+                return Ok(TreeNodeRecursion::Stop);
+            }
+        }
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        _: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        Ok(self)
+    }
+
+    /// The operators that pushed filters down forget them when they are reset.
+    fn reset_state(self: Arc<Self>) -> DfResult<Arc<dyn ExecutionPlan>> {
+        Ok(Arc::new(self.fresh(vec![])))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let memory = context.memory_pool().clone();
+        let pieces = self.by_pieces.then(|| self.pieces.clone());
+        let input = Input::new(&self.plan, &self.env, pieces, memory);
+        let (rows, batch) = (self.schema(), context.session_config().batch_size());
+        let running =
+            Running::new(self.plan.clone(), self.env.clone(), input, rows, batch, &self.metrics, partition);
+        let next = |running: Running| async move { running.next().await.map_err(to_df) };
+        Ok(adapt_df(self.schema(), stream::try_unfold(running, next)))
+    }
+
+    fn metrics(&self) -> Option<MetricsSet> {
+        Some(self.metrics.clone_inner())
+    }
+
+    fn partition_statistics(&self, partition: Option<usize>) -> DfResult<Arc<Statistics>> {
+        let share = if partition.is_some() { self.partitions } else { 1 };
+        let ScanPlan { size, output, positions, .. } = &*self.plan;
+        let rows = Precision::Inexact((size.passing / share as f64).ceil() as usize);
+        let mut statistics = Statistics::new_unknown(&self.schema()).with_num_rows(rows);
+        for (column, at) in statistics.column_statistics.iter_mut().zip(output) {
+            let distinct = size.distinct.get(&(positions[*at] as i16 + 1)).copied();
+            column.distinct_count = distinct
+                .map_or(Precision::Absent, |d| Precision::Inexact(d.min(size.passing).ceil() as usize));
+        }
+        statistics.calculate_total_byte_size(&self.schema());
+        Ok(Arc::new(statistics))
+    }
+
+    fn handle_child_pushdown_result(
+        &self,
+        phase: FilterPushdownPhase,
+        result: ChildPushdownResult,
+        _: &ConfigOptions,
+    ) -> DfResult<FilterPushdownPropagation<Arc<dyn ExecutionPlan>>> {
+        let filters: Vec<_> = result.parent_filters.into_iter().map(|parent| parent.filter).collect();
+        // Wishes end with a run. A condition of the query, one over parameters alone, holds for every run: it stays above.
+        if matches!(phase, FilterPushdownPhase::Pre) {
+            let left = vec![PushedDown::No; filters.len()];
+            return Ok(FilterPushdownPropagation::with_parent_pushdown_result(left));
+        }
+        if filters.is_empty() {
+            return Ok(FilterPushdownPropagation::with_parent_pushdown_result(vec![]));
+        }
+        let taken = vec![PushedDown::Yes; filters.len()];
+        let dynamic_filters = self.plan.dynamic_filters.iter().cloned().chain(filters).collect();
+        let node: Arc<dyn ExecutionPlan> = Arc::new(self.fresh(dynamic_filters));
+        Ok(FilterPushdownPropagation::with_parent_pushdown_result(taken).with_updated_node(node))
+    }
+}

@@ -1,0 +1,200 @@
+//! One piece of a large table, batch by batch: columns that are in memory, beside those that have to be read.
+//!
+//! What is read is kept as far as there is memory for it (`columns`), a batch at a time, so that a piece that
+//! is not kept costs no more than the batch in hand. Batches end at the same rows in each scan: after
+//! `BATCH_ROWS` of them.
+
+use crate::exec::batch::decode::RowDecoder;
+use crate::exec::batch::env::QueryEnv;
+use crate::exec::batch::leaf::BATCH_ROWS;
+use crate::resources::columns::{NewColumn, Piece, Table};
+use crate::resources::memory::QueryMemory;
+use crate::table::TableCodec;
+use crate::{Result, SqlError, txn_error};
+use datafusion::arrow::array::ArrayRef;
+use datafusion::execution::memory_pool::MemoryPool;
+use std::sync::Arc;
+use storage::engine::{Direction, Span};
+use txn::{KvBlock, Scan};
+
+/// Rows and bytes that a block holds at most.
+const BLOCK_ROWS: usize = 2048;
+const BLOCK_BYTES: usize = 4 << 20;
+
+pub(super) struct PieceReader {
+    /// By wanted column; `None`: it is being read.
+    known: Vec<Option<Arc<[ArrayRef]>>>,
+    /// Batches that went out, and the rows in them.
+    batches: usize,
+    rows: usize,
+    source: Source,
+    keeper: Option<Keeper>,
+}
+
+enum Source {
+    /// Every column is known, of so many rows.
+    Memory(usize),
+    Rows(Box<Rows>),
+}
+
+impl PieceReader {
+    /// Reads a span for nobody but this scan.
+    pub(super) async fn of_span(
+        codec: &TableCodec,
+        env: &QueryEnv,
+        span: &Span,
+        positions: &[usize],
+    ) -> PieceReader {
+        let source = Source::Rows(Box::new(Rows::open(codec, env, span, positions).await));
+        let known = vec![None; positions.len()];
+        PieceReader { known, batches: 0, rows: 0, source, keeper: None }
+    }
+
+    /// Piece `at` of a table whose columns are kept.
+    pub(super) async fn of_table(
+        codec: &TableCodec,
+        env: &QueryEnv,
+        (table, at, piece): (&Arc<Table>, usize, &Piece),
+        positions: &[usize],
+        memory: &Arc<dyn MemoryPool>,
+    ) -> PieceReader {
+        let (rows, known) = {
+            let columns = piece.columns.lock();
+            let known: Vec<_> = positions.iter().map(|at| columns.arrays.get(at).cloned()).collect();
+            (columns.rows, known)
+        };
+        let missing = positions.iter().zip(&known).filter(|(_, known)| known.is_none());
+        let missing: Vec<usize> = missing.map(|(position, _)| *position).collect();
+        let (source, keeper) = match rows {
+            Some(rows) if missing.is_empty() => (Source::Memory(rows), None),
+            _ => {
+                let rows = Rows::open(codec, env, &piece.span, &missing).await;
+                (Source::Rows(Box::new(rows)), Some(Keeper::new(table, at, &missing, memory)))
+            }
+        };
+        PieceReader { known, batches: 0, rows: 0, source, keeper }
+    }
+
+    /// Whether no row has to be read.
+    pub(super) fn is_kept(&self) -> bool {
+        matches!(self.source, Source::Memory(_))
+    }
+
+    /// The next batch and its number of rows. On a thread that may wait for the disk.
+    pub(super) fn next(
+        &mut self,
+        codec: &TableCodec,
+        env: &QueryEnv,
+    ) -> Result<Option<(Vec<ArrayRef>, usize)>> {
+        let (read, count) = match &mut self.source {
+            Source::Memory(rows) => (vec![], (*rows - self.rows).min(BATCH_ROWS)),
+            Source::Rows(rows) => rows.next(codec, env)?,
+        };
+        if count == 0 {
+            if let Some(keeper) = self.keeper.take() {
+                keeper.finish(self.rows);
+            }
+            return Ok(None);
+        }
+        if self.keeper.as_mut().is_some_and(|keeper| !keeper.add(&read)) {
+            self.keeper = None;
+        }
+        let mut read = read.into_iter();
+        let columns = self.known.iter().map(|known| match known {
+            Some(arrays) => arrays.get(self.batches).cloned(),
+            None => read.next(),
+        });
+        let columns: Option<Vec<ArrayRef>> = columns.collect();
+        // Rows under one stamp are the same rows.
+        let columns = columns.filter(|columns| columns.iter().all(|column| column.len() == count));
+        let columns = columns.ok_or_else(|| SqlError::internal("kept columns of other rows"))?;
+        self.batches += 1;
+        self.rows += count;
+        Ok(Some((columns, count)))
+    }
+}
+
+/// Rows of the store on their way to columns.
+struct Rows {
+    scan: Scan,
+    decoder: RowDecoder,
+    block: KvBlock,
+    /// The next row of the block.
+    at: usize,
+    ended: bool,
+}
+
+impl Rows {
+    async fn open(codec: &TableCodec, env: &QueryEnv, span: &Span, positions: &[usize]) -> Rows {
+        let mut scan = env.view.scan(span.clone(), Direction::Forward);
+        scan.fence().await;
+        let decoder = RowDecoder::new(codec, positions, BATCH_ROWS);
+        Rows { scan, decoder, block: KvBlock::default(), at: 0, ended: false }
+    }
+
+    /// No rows: the end.
+    fn next(&mut self, codec: &TableCodec, env: &QueryEnv) -> Result<(Vec<ArrayRef>, usize)> {
+        while self.decoder.rows() < BATCH_ROWS && !self.ended {
+            if self.at == self.block.len() {
+                env.cancel.check()?;
+                let more = self.scan.next_block_blocking(BLOCK_ROWS, BLOCK_BYTES, &mut self.block);
+                (self.at, self.ended) = (0, !more.map_err(txn_error)?);
+            }
+            let to = self.block.len().min(self.at + BATCH_ROWS - self.decoder.rows());
+            self.decoder.push(codec, &self.block, self.at..to)?;
+            self.at = to;
+        }
+        let rows = self.decoder.rows();
+        Ok((self.decoder.finish(), rows))
+    }
+}
+
+/// Collects what is read, for later scans. Dropped before the end, it gives its memory back.
+struct Keeper {
+    table: Arc<Table>,
+    piece: usize,
+    new: Vec<NewColumn>,
+    memory: Arc<dyn MemoryPool>,
+}
+
+impl Keeper {
+    fn new(table: &Arc<Table>, piece: usize, positions: &[usize], memory: &Arc<dyn MemoryPool>) -> Keeper {
+        let column = |position: &usize| {
+            let before = table.wanted_before(*position);
+            NewColumn { position: *position, before, arrays: vec![], bytes: 0 }
+        };
+        let new = positions.iter().map(column).collect();
+        Keeper { table: table.clone(), piece, new, memory: memory.clone() }
+    }
+
+    /// `false`: there is no memory for it.
+    fn add(&mut self, batch: &[ArrayRef]) -> bool {
+        let Some(memory) = self.memory.downcast_ref::<QueryMemory>() else { return false };
+        for (column, array) in self.new.iter_mut().zip(batch) {
+            let bytes = array.get_array_memory_size();
+            if !memory.keep(bytes, column.before) {
+                return false;
+            }
+            column.bytes += bytes;
+            column.arrays.push(array.clone());
+        }
+        true
+    }
+
+    fn finish(mut self, rows: usize) {
+        let spare = self.table.keep(self.piece, rows, std::mem::take(&mut self.new));
+        self.give_up(spare);
+    }
+
+    fn give_up(&self, bytes: usize) {
+        if let Some(memory) = self.memory.downcast_ref::<QueryMemory>() {
+            memory.give_up(bytes);
+        }
+    }
+}
+
+impl Drop for Keeper {
+    fn drop(&mut self) {
+        self.give_up(self.new.iter().map(|column| column.bytes).sum());
+    }
+}

@@ -1,0 +1,80 @@
+//! Reading relations without stored rows: system catalogs and sequences.
+
+use super::env::QueryEnv;
+use super::leaf::BatchBuilder;
+use crate::catalog::builtin::Row;
+use crate::exec::access::CatalogSource;
+use crate::pgcatalog::{CatalogRows, KeyValues};
+use crate::plan::CatalogRead;
+use crate::types::Datum;
+use crate::{Oid, Result};
+use datafusion::arrow::array::RecordBatch;
+use std::fmt;
+use std::sync::Arc;
+use tokio::sync::OnceCell;
+
+/// How one query reads one of them.
+pub(super) struct VirtualRead {
+    pub(super) read: CatalogRead,
+    /// Numbers of the columns that go on; system columns among them.
+    pub(super) columns: Vec<i16>,
+    /// All rows, computed once however often the query asks for them.
+    pub(super) all: OnceCell<Arc<CatalogRows>>,
+}
+
+impl fmt::Debug for VirtualRead {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "virtual table {}", self.read.relation)
+    }
+}
+
+impl VirtualRead {
+    /// The rows that pass; `kept`: positions among `columns`.
+    pub(super) async fn batch(
+        &self,
+        kept: &[usize],
+        env: &QueryEnv,
+        params: &[Datum],
+        mut builder: BatchBuilder,
+    ) -> Result<RecordBatch> {
+        let keys = self.read.values(&env.eval(params))?;
+        let rows = self.rows(&keys, env).await?;
+        let tableoid = Datum::Oid(self.read.relation);
+        self.read.each(&rows, &keys, &env.eval(params), &mut |row| {
+            builder.push(kept.iter().map(|at| value(row, self.columns[*at], &tableoid)))
+        })?;
+        builder.finish()
+    }
+
+    async fn rows(&self, keys: &[KeyValues], env: &QueryEnv) -> Result<Arc<CatalogRows>> {
+        if let Some(all) = self.all.get() {
+            return Ok(all.clone());
+        }
+        let source = CatalogSource {
+            node: &env.session.node,
+            view: &env.view,
+            catalog: &env.catalog,
+            info: &env.info,
+        };
+        let rows = source.rows(self.read.relation, keys).await?;
+        if rows.is_whole() {
+            // Another partition may have been first; its rows are the same.
+            let _ = self.all.set(rows.clone());
+        }
+        Ok(rows)
+    }
+}
+
+/// A column of a row. Of the system columns only `tableoid` differs between rows: what stands in the
+/// catalogs counts as written by the first transaction.
+fn value<'r>(row: &'r Row, number: i16, tableoid: &'r Datum) -> &'r Datum {
+    const TABLEOID: i16 = -6;
+    const XMIN: i16 = -2;
+    static FIRST: Datum = Datum::Oid(Oid(1));
+    static NONE: Datum = Datum::Oid(Oid::NONE);
+    match number {
+        TABLEOID => tableoid,
+        XMIN => &FIRST,
+        n => usize::try_from(n - 1).ok().and_then(|at| row.get(at)).unwrap_or(&NONE),
+    }
+}

@@ -1,0 +1,7 @@
+//! The row executor: queries that start within microseconds and work one row at a time.
+//!
+//! - `select`: one table, read in the order in which its rows go out.
+//! - `nested`: joins, groups and sorts of a few rows. When they turn out to be many, the batch executor starts over.
+
+pub(crate) mod nested;
+pub(crate) mod select;

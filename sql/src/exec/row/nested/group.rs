@@ -1,0 +1,120 @@
+//! Groups of a few rows, and their aggregates.
+
+use crate::expr::CallContext;
+use crate::expr::EvalContext;
+use crate::kernels::{self, AggregateState};
+use crate::plan::{GroupCall, GroupPlan, compare_keys, row_key};
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+pub(super) struct Groups<'p> {
+    plan: &'p GroupPlan,
+    /// Places in `groups`.
+    known: FxHashMap<Vec<u8>, usize>,
+    groups: Vec<Group>,
+}
+
+struct Group {
+    /// What expressions beside the aggregates read.
+    first: Vec<Datum>,
+    calls: Vec<State>,
+}
+
+struct State {
+    state: Box<dyn AggregateState>,
+    /// Of a call with ORDER BY: sort keys and arguments.
+    sorted: Vec<(Vec<Datum>, Vec<Datum>)>,
+    /// Of a DISTINCT call: the arguments that were there.
+    seen: FxHashSet<Vec<u8>>,
+}
+
+impl<'p> Groups<'p> {
+    pub(super) fn new(plan: &'p GroupPlan) -> Groups<'p> {
+        Groups { plan, known: FxHashMap::default(), groups: vec![] }
+    }
+
+    pub(super) fn add(&mut self, row: &[Datum], call: CallContext<'_>) -> Result<()> {
+        let GroupPlan { keys, calls, .. } = self.plan;
+        let eval = EvalContext { call, params: row };
+        let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(&eval, &[])?)));
+        let values = values.collect::<Result<Vec<_>>>()?;
+        let values: Vec<_> = values.iter().map(|(ty, value)| (*ty, value)).collect();
+        let mut key = vec![];
+        row_key(&values, &mut key)?;
+        let at = match self.known.get(&key) {
+            Some(at) => *at,
+            None => {
+                self.known.insert(key, self.groups.len());
+                self.groups.push(Group::new(calls, row.to_vec())?);
+                self.groups.len() - 1
+            }
+        };
+        let group = &mut self.groups[at];
+        calls.iter().zip(&mut group.calls).try_for_each(|(call, state)| state.add(call, &eval))
+    }
+
+    /// A row a group: its first one, with the aggregates behind it. `none` stands for the first one of no rows.
+    pub(super) fn finish(mut self, none: Vec<Datum>, call: CallContext<'_>) -> Result<Vec<Vec<Datum>>> {
+        let GroupPlan { keys, calls, having } = self.plan;
+        if keys.is_empty() && self.groups.is_empty() {
+            self.groups.push(Group::new(calls, none)?);
+        }
+        let mut rows = Vec::with_capacity(self.groups.len());
+        for Group { first: mut row, calls: states } in self.groups {
+            for (one, state) in calls.iter().zip(states) {
+                row.push(state.finish(one, call)?);
+            }
+            if having
+                .as_ref()
+                .map_or(Ok(true), |having| having.passes(&EvalContext { call, params: &row }, &[]))?
+            {
+                rows.push(row);
+            }
+        }
+        Ok(rows)
+    }
+}
+
+impl Group {
+    fn new(calls: &[GroupCall], first: Vec<Datum>) -> Result<Group> {
+        let state = |call: &GroupCall| {
+            let kernel = kernels::aggregate(call.function);
+            let kernel = kernel.ok_or_else(|| SqlError::internal("an aggregate without a kernel"))?;
+            Ok(State { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
+        };
+        Ok(Group { first, calls: calls.iter().map(state).collect::<Result<_>>()? })
+    }
+}
+
+impl State {
+    fn add(&mut self, call: &GroupCall, eval: &EvalContext<'_>) -> Result<()> {
+        if !call.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, &[]))? {
+            return Ok(());
+        }
+        let args = call.args.iter().map(|arg| arg.eval(eval, &[])).collect::<Result<Vec<_>>>()?;
+        if call.distinct {
+            let typed: Vec<_> = call.types.iter().copied().zip(&args).collect();
+            let mut key = vec![];
+            row_key(&typed, &mut key)?;
+            if !self.seen.insert(key) {
+                return Ok(());
+            }
+        }
+        if !call.order.is_empty() {
+            let keys = call.order.iter().map(|(key, _)| key.eval(eval, &[])).collect::<Result<_>>()?;
+            self.sorted.push((keys, args));
+            return Ok(());
+        }
+        self.state.accumulate(&eval.call.kernel(&call.types, call.returns), &args)
+    }
+
+    fn finish(mut self, one: &GroupCall, call: CallContext<'_>) -> Result<Datum> {
+        let order: Vec<_> = one.order.iter().map(|(_, order)| *order).collect();
+        self.sorted.sort_by(|(a, _), (b, _)| compare_keys(&order, a, b));
+        for (_, args) in &self.sorted {
+            self.state.accumulate(&call.kernel(&one.types, one.returns), args)?;
+        }
+        self.state.finish(&call.kernel(&one.types, one.returns))
+    }
+}

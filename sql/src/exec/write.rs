@@ -1,0 +1,27 @@
+//! Statements that change rows.
+//!
+//! - `modify`: INSERT, UPDATE, DELETE and MERGE; `modifying_cte`: data-modifying CTEs; `source`: values of a new row's columns.
+//! - `bulk`: many new rows at once, and `references`: their foreign keys.
+//! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
+//! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
+//! - `trigger`: fires triggers. `deferred`: checks what has waited.
+
+mod bulk;
+mod children;
+pub(crate) mod constraint;
+mod deferred;
+pub(crate) mod exclusion;
+mod foreign_key;
+pub(crate) mod modify;
+pub(crate) mod modifying_cte;
+mod references;
+mod referential;
+mod shared_key;
+pub(crate) mod source;
+pub(crate) mod trigger;
+
+pub(crate) use bulk::{BulkRows, Taken, first_taken};
+pub(crate) use deferred::check_waiting;
+pub(crate) use foreign_key::check_all_references;
+pub(crate) use modify::{CopiedRows, integer_of};
+pub(crate) use references::{Hold, References};

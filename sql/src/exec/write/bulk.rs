@@ -1,0 +1,196 @@
+//! Many new rows of one statement, written in bulk: gathered in runs, compared with what is there in key
+//! order, and written past the transaction's buffer.
+//!
+//! Unique keys are claimed together (`txn::Load::claim`): who is writing one is waited for. What the rows refer to is
+//! looked up at the end (`references`), as PostgreSQL does.
+
+use super::{Hold, References, exclusion};
+use crate::catalog::CatalogSnapshot;
+use crate::exec::access::{AscendingSearch, ExecContext, Timing};
+use crate::expr::EvalContext;
+use crate::plan::ModifyPlan;
+use crate::table::{IndexCodec, RowEncoder, duplicate_key};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, txn_error};
+use txn::{Key, Load, ReadView, Run, RunWrite, TxnDb};
+
+pub(crate) struct BulkRows {
+    /// Rows under number 0, then the entries of each index.
+    load: Load,
+    references: References,
+    /// Rows that exclusion constraints look at when they are written, by mark.
+    watched: Vec<(Key, u64)>,
+    key: Vec<u8>,
+    row: Vec<u8>,
+}
+
+/// A key that exists already, and the mark of the row that brought it again.
+pub(crate) struct Taken {
+    pub(crate) mark: u64,
+    pub(crate) error: SqlError,
+}
+
+impl BulkRows {
+    pub(crate) fn new(db: &TxnDb, modify: &ModifyPlan) -> BulkRows {
+        BulkRows {
+            load: Load::new(db, 1 + modify.codec.indexes.len()),
+            references: References::new(db, &modify.references, Hold::Each),
+            watched: vec![],
+            key: modify.codec.prefix().to_vec(),
+            row: vec![],
+        }
+    }
+
+    /// Takes a complete row, its stored columns being set, and encodes its keys. Of `values` only those count
+    /// that keys are made of. Marks ascend; the lowest one is named in errors.
+    pub(crate) fn gather(
+        &mut self,
+        modify: &ModifyPlan,
+        eval: &EvalContext<'_>,
+        values: &[Datum],
+        row: &mut RowEncoder<'_>,
+        row_id: i64,
+        mark: u64,
+    ) -> Result<()> {
+        let codec = &modify.codec;
+        self.key = codec.row_key_in(std::mem::take(&mut self.key), values, row_id)?;
+        let key = &self.key;
+        self.row.clear();
+        row.finish(&mut self.row)?;
+        let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
+        self.load.push(0, RunWrite { key, row: &self.row, unique, mark });
+        for (at, index) in codec.indexes.iter().enumerate() {
+            let Some(entry) = index.entry(values, codec.key_suffix(key), eval)? else { continue };
+            let unique = entry.exclusive.then_some(index.oid.0);
+            self.load.push(1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });
+        }
+        if codec.indexes.iter().any(|index| index.exclusion.is_some()) {
+            self.watched.push((Key::copy_from_slice(key), mark));
+        }
+        self.references.note(&modify.references, values, mark)
+    }
+
+    /// Writes what has been gathered, if it is enough.
+    pub(crate) async fn write_if_full(
+        &mut self,
+        modify: &ModifyPlan,
+        catalog: &CatalogSnapshot,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Option<Taken>> {
+        if self.load.is_full() {
+            cx.cancel.check()?;
+            if let Some(taken) = self.look_for_taken(modify, catalog, cx, u64::MAX, false).await? {
+                return Ok(Some(taken));
+            }
+            self.load.write(cx.txn.open(cx.node)).await.map_err(txn_error)?;
+            if let Some(excluded) =
+                Box::pin(first_excluded(std::mem::take(&mut self.watched), modify, cx)).await?
+            {
+                return Ok(Some(excluded));
+            }
+        }
+        self.references.check_if_many(&modify.references, cx).await?;
+        Ok(None)
+    }
+
+    /// Answers the first duplicate up to a mark; nothing more is to come.
+    pub(crate) async fn first_taken(
+        &mut self,
+        modify: &ModifyPlan,
+        catalog: &CatalogSnapshot,
+        cx: &mut ExecContext<'_>,
+        upto: u64,
+    ) -> Result<Option<Taken>> {
+        self.look_for_taken(modify, catalog, cx, upto, true).await
+    }
+
+    /// Sorts what has been gathered, waits for those who are writing one of its keys, and looks for duplicates.
+    async fn look_for_taken(
+        &mut self,
+        modify: &ModifyPlan,
+        catalog: &CatalogSnapshot,
+        cx: &mut ExecContext<'_>,
+        upto: u64,
+        last: bool,
+    ) -> Result<Option<Taken>> {
+        self.load.sort().await.map_err(txn_error)?;
+        self.load.claim(cx.txn.open(cx.node), last, cx.info.lock_timeout).await.map_err(txn_error)?;
+        let view = cx.txn.open(cx.node).fresh_view();
+        let taken = first_taken(&view, self.load.run(), 1 + modify.codec.indexes.len(), upto).await?;
+        Ok(taken.map(|write| {
+            let index = Oid(write.unique.unwrap_or_default());
+            let is_deferred = |of: &IndexCodec| {
+                let timing = cx.txn.constraints.timing(of.constraint, of.deferral);
+                of.oid == index && timing == Timing::Deferred
+            };
+            if modify.codec.indexes.iter().any(is_deferred) {
+                let error = SqlError::not_built("COPY of keys that are taken under a deferred constraint");
+                return Taken { mark: write.mark, error };
+            }
+            let error = duplicate_key(catalog, cx.info.role, index, write.key);
+            let error = error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"));
+            Taken { mark: write.mark, error }
+        }))
+    }
+
+    /// After the last row: everything is written, and what it refers to is there.
+    pub(crate) async fn finish(
+        mut self,
+        modify: &ModifyPlan,
+        catalog: &CatalogSnapshot,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Option<Taken>> {
+        if let Some(taken) = self.first_taken(modify, catalog, cx, u64::MAX).await? {
+            return Ok(Some(taken));
+        }
+        self.load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)?;
+        if let Some(excluded) =
+            Box::pin(first_excluded(std::mem::take(&mut self.watched), modify, cx)).await?
+        {
+            return Ok(Some(excluded));
+        }
+        self.references.finish(&modify.references, cx).await?;
+        Ok(None)
+    }
+}
+
+/// Shows rows that were written to the exclusion constraints.
+async fn first_excluded(
+    rows: Vec<(Key, u64)>,
+    modify: &ModifyPlan,
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Taken>> {
+    for (key, mark) in rows {
+        cx.cancel.check()?;
+        if let Some(error) = exclusion::admit_written(cx, &modify.codec, &key).await? {
+            return Ok(Some(Taken { mark, error }));
+        }
+    }
+    Ok(None)
+}
+
+/// Of a sorted run the write with the lowest mark, up to `upto`, whose key came before, or is in the view.
+pub(crate) async fn first_taken<'r>(
+    view: &ReadView,
+    run: &'r Run,
+    indexes: usize,
+    upto: u64,
+) -> Result<Option<RunWrite<'r>>> {
+    let mut first: Option<RunWrite<'_>> = None;
+    for index in 0..indexes {
+        let writes = run.index(index).filter(|write| write.unique.is_some() && write.mark <= upto);
+        let Some(last) = writes.clone().next_back() else { continue };
+        // Just behind the last key.
+        let mut existing = AscendingSearch::new(view.clone(), [last.key, &[0]].concat());
+        let mut before: Option<&[u8]> = None;
+        for write in writes {
+            // The sort is stable: of two equal keys the second one came later.
+            let taken =
+                before.replace(write.key) == Some(write.key) || existing.find(write.key).await?.is_some();
+            if taken && first.is_none_or(|first| write.mark < first.mark) {
+                first = Some(write);
+            }
+        }
+    }
+    Ok(first)
+}

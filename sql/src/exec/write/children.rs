@@ -1,0 +1,140 @@
+//! The rows that refer to a key.
+//!
+//! Who writes a new one locks the row that it refers to, so the holder of that row's lock, who is about to take the key
+//! away, needs no other. Where an index tells of new rows, the commit looks there once more: locks live in memory.
+
+use crate::catalog::{CatalogSnapshot, IndexState};
+use crate::exec::access::ExecContext;
+use crate::exec::access::lock::{Taken, policy, take};
+use crate::exec::access::read::{Cursor, as_type};
+use crate::exec::row::select::passes;
+use crate::expr::CallContext;
+use crate::expr::EvalContext;
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, LockWait};
+use crate::plan::{self, ForeignKeyPlan, TableRead};
+use crate::registry::Registry;
+use crate::table::{IndexCodec, IndexSource, push_key};
+use crate::types::{Datum, TypeRef};
+use crate::words::LockStrength;
+use crate::{Oid, Result, SqlError};
+use storage::engine::Span;
+use storage::key::{ColumnOrder, KeyWriter, prefix_end};
+use txn::{Key, ReadView};
+
+/// Whether any row refers to a key without nulls. Who is deleting one is waited for.
+pub(super) async fn has_children(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
+    let (child, key) = (&reference.child, key.iter().copied().cloned().collect::<Vec<_>>());
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let Some(read) = referring(reference, &key, &catalog)? else { return Ok(false) };
+    let view = keep_out_new(reference, &key, cx)?;
+    let seen_at = view.ts();
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let mut values = vec![Datum::Null; child.width()];
+    let mut rows = Cursor::open(&read, view, &eval).await?;
+    loop {
+        while let Some((row_key, row)) = rows.next_in_block() {
+            child.decode(row_key, row, &read.wanted, &mut values)?;
+            if !passes(&read, &eval, &values)? {
+                continue;
+            }
+            let row_key = Key::copy_from_slice(row_key);
+            let wait = policy(LockWait::Block, &info);
+            match take(cx, &child.table.name, &row_key, seen_at, LockStrength::KeyShare, wait).await? {
+                Taken::Same => return Ok(true),
+                Taken::Gone => {}
+                Taken::Changed(row_key, row) => {
+                    child.decode(&row_key, &row, &read.wanted, &mut values)?;
+                    if read.fits(&eval, &values)? {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        cx.cancel.check()?;
+        if !rows.refill(child).await? {
+            return Ok(false);
+        }
+    }
+}
+
+/// No row comes to refer to the key between the view that this answers and the commit.
+pub(super) fn keep_out_new(
+    reference: &ForeignKeyPlan,
+    key: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<ReadView> {
+    let span = child_span(reference, &key.iter().collect::<Vec<_>>())?;
+    let txn = cx.txn.open(cx.node);
+    let view = txn.fresh_view();
+    if let Some(span) = span {
+        txn.require_no_new(span, view.ts());
+    }
+    Ok(view)
+}
+
+/// The span of an index (or the primary key) of the child that begins with the foreign key's columns.
+fn child_span(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Span>> {
+    let child = &reference.child;
+    let wanted = &reference.child_columns;
+    let fill = |mut out: KeyWriter, parts: Vec<(usize, ColumnOrder)>| -> Result<Option<Span>> {
+        if parts.len() < wanted.len() || !parts[..wanted.len()].iter().all(|(c, _)| wanted.contains(c)) {
+            return Ok(None);
+        }
+        for (column, order) in &parts[..wanted.len()] {
+            let at = wanted.iter().position(|c| c == column).expect("checked above");
+            let ty = child.column_type(*column).oid;
+            let value = as_type(key[at].clone(), ty)
+                .ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
+            push_key(&mut out, &value, ty, *order)?;
+        }
+        let lo = out.finish();
+        Ok(Some(Span { hi: prefix_end(&lo), lo }))
+    };
+    let primary = child.key_columns().map(|c| (c, ColumnOrder::KEY)).collect();
+    if let Some(span) = fill(child.search_key(), primary)? {
+        return Ok(Some(span));
+    }
+    let is_whole = |index: &&IndexCodec| index.state == IndexState::Public && index.predicate.is_none();
+    for index in child.indexes.iter().filter(is_whole) {
+        let parts = index.parts.iter().map_while(|p| match p.source {
+            IndexSource::Column(c) => Some((c, p.order)),
+            IndexSource::Expression(_) => None,
+        });
+        if let Some(span) = fill(index.search_key(), parts.collect())? {
+            return Ok(Some(span));
+        }
+    }
+    Ok(None)
+}
+
+/// How to reach the rows that refer to a key; `None`: no row can, its type does not hold the value.
+pub(super) fn referring(
+    reference: &ForeignKeyPlan,
+    key: &[Datum],
+    catalog: &CatalogSnapshot,
+) -> Result<Option<TableRead>> {
+    let child = &reference.child;
+    let mut conjuncts = vec![];
+    for (column, value) in reference.child_columns.iter().zip(key) {
+        let ty = child.column_type(*column);
+        let Some(value) = as_type(value.clone(), ty.oid) else { return Ok(None) };
+        conjuncts.push(equals(*column, ty, value, catalog)?);
+    }
+    let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));
+    let all = child.table.live_columns().map(|c| c.number as usize - 1).collect();
+    plan::choose(child, FromIndex(0), Some(&filter), &[], false, all).map(Some)
+}
+
+/// `column = value`, by the operator of the type's default order.
+fn equals(column: usize, ty: TypeRef, value: Datum, catalog: &CatalogSnapshot) -> Result<Expr> {
+    let class = Registry::get().default_btree_opclass(catalog.class_type(ty.oid));
+    let class = class.ok_or_else(|| SqlError::internal("foreign key over a type without order"))?;
+    let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: column as i16 + 1 };
+    let args = vec![Expr::new(ExprKind::Column(column), ty), Expr::constant(value, ty)];
+    let kind = ExprKind::Call { function: class.eq_function, operator: class.eq, args };
+    Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)))
+}

@@ -1,0 +1,257 @@
+//! Foreign keys: looking up the row that a key refers to. `children`: the rows that refer to a key.
+//!
+//! A referenced row is locked KEY SHARE, and that lock's validation at commit is what makes the check
+//! hold. A key whose row is not there yet is a `Missing`: it is asked again when the statement has
+//! changed all its rows, or, for a deferred constraint, when the transaction ends.
+
+use super::children::has_children;
+use super::{Hold, References};
+use crate::catalog::schema_name;
+use crate::exec::access::ExecContext;
+use crate::exec::access::deferred::keys::{Cause, Missing};
+use crate::exec::access::read::{as_type, table_cursor};
+use crate::exec::row::select::row_text;
+use crate::expr::EvalContext;
+use crate::plan::{ForeignKeyPlan, ModifyPlan};
+use crate::privilege::tell::may_know;
+use crate::table::{IndexSource, TableCodec, push_key};
+use crate::types::{self, Datum};
+use crate::{Result, SqlError, SqlState, txn_error};
+use std::sync::Arc;
+use storage::engine::Span;
+use storage::key::ColumnOrder;
+use txn::{Key, LatestSource, LockMode, WaitPolicy};
+
+/// A new or changed row of a referencing table: the keys whose rows are not there.
+pub(super) async fn check_references(
+    modify: &ModifyPlan,
+    eval: &EvalContext<'_>,
+    cx: &mut ExecContext<'_>,
+    old: Option<&[Datum]>,
+    new: &[Datum],
+) -> Result<Vec<Missing>> {
+    let mut missing = vec![];
+    for reference in &modify.references {
+        let unchanged = old.is_some_and(|old| same(&reference.child, &reference.child_columns, old, new));
+        if !unchanged {
+            cx.txn.constraints.follow(reference);
+        }
+        let key: Vec<&Datum> = reference.child_columns.iter().map(|c| &new[*c]).collect();
+        let nulls = key.iter().filter(|v| v.is_null()).count();
+        if nulls > 0 && (!reference.key.match_full || nulls == key.len()) {
+            continue;
+        }
+        if nulls > 0 {
+            return Err(missing_parent(reference, eval, &key));
+        }
+        if !unchanged && !parent_exists(reference, &key, cx).await? {
+            let key = key.into_iter().cloned().collect();
+            missing.push(Missing { reference: reference.clone(), key, cause: Cause::Referencing });
+        }
+    }
+    Ok(missing)
+}
+
+/// Asks a key again: 23503 when rows refer to it and its own row is still not there.
+pub(super) async fn settle(
+    missing: &Missing,
+    eval: &EvalContext<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let reference = &missing.reference;
+    let key: Vec<&Datum> = missing.key.iter().collect();
+    if parent_exists(reference, &key, cx).await? || !has_children(reference, &key, cx).await? {
+        return Ok(());
+    }
+    Err(match missing.cause {
+        Cause::Referencing => missing_parent(reference, eval, &key),
+        Cause::Referenced => still_referenced(reference, eval, &key),
+    })
+}
+
+/// Whether two rows have the same values in some columns; a null is never the same.
+pub(super) fn same(codec: &TableCodec, columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+    columns.iter().all(|c| match (&old[*c], &new[*c]) {
+        (Datum::Null, Datum::Null) => true,
+        (Datum::Null, _) | (_, Datum::Null) => false,
+        (a, b) => types::compare(codec.column_type(*c).oid, a, b).is_eq(),
+    })
+}
+
+/// Looks the referenced key up and locks its row.
+pub(super) async fn parent_exists(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
+    let Some(row_key) = parent_row_key(reference, key, cx).await? else { return Ok(false) };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let txn = cx.txn.open(cx.node);
+    // A row that is not committed yet is no parent, and is not waited for.
+    if txn.get_latest(&row_key).await.map_err(txn_error)?.is_none() {
+        return Ok(false);
+    }
+    txn.lock_row(&row_key, LockMode::KeyShare, wait).await.map_err(txn_error)?;
+    Ok(txn.get_latest(&row_key).await.map_err(txn_error)?.is_some())
+}
+
+/// The key of the referenced row, by the primary key or through a unique index.
+pub(crate) async fn parent_row_key(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Key>> {
+    let Some(found_by) = parent_lookup_key(reference, key)?.map(Key::from) else { return Ok(None) };
+    let parent = &reference.parent;
+    if reference.key.referenced_index == parent.table.primary_key {
+        return Ok(Some(found_by));
+    }
+    let txn = cx.txn.open(cx.node);
+    let found = txn.latest(&found_by).await.map_err(txn_error)?;
+    if let (Some(_), LatestSource::Committed(seen)) = (&found.row, found.source) {
+        txn.require(found_by, seen);
+    }
+    Ok(found.row.map(|suffix| parent.key_from_suffix(&suffix).into()))
+}
+
+/// The key that tells whether the referenced row is there: its own, or that of its entry in the unique
+/// index, whose value leads to the row. `None`: no row can be there, the referenced column's type does
+/// not hold the value.
+pub(crate) fn parent_lookup_key(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Vec<u8>>> {
+    let parent = &reference.parent;
+    let typed = reference.parent_columns.iter().zip(key);
+    let typed: Option<Vec<Datum>> =
+        typed.map(|(c, value)| as_type((*value).clone(), parent.column_type(*c).oid)).collect();
+    let Some(key) = typed else { return Ok(None) };
+    let value_of = |column: usize| {
+        let at = reference.parent_columns.iter().position(|c| *c == column);
+        at.map(|i| &key[i]).ok_or_else(|| SqlError::internal("foreign key without key column"))
+    };
+    if reference.key.referenced_index == parent.table.primary_key {
+        let mut out = parent.search_key();
+        for column in parent.key_columns() {
+            push_key(&mut out, value_of(column)?, parent.column_type(column).oid, ColumnOrder::KEY)?;
+        }
+        return Ok(Some(out.finish()));
+    }
+    let index = parent.indexes.iter().find(|i| i.oid == reference.key.referenced_index);
+    let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?;
+    let mut out = index.search_key();
+    for part in &index.parts {
+        let IndexSource::Column(column) = part.source else {
+            return Err(SqlError::internal("foreign key at an index on expressions"));
+        };
+        push_key(&mut out, value_of(column)?, part.ty.oid, part.order)?;
+    }
+    Ok(Some(out.finish()))
+}
+
+pub(crate) fn missing_parent(reference: &ForeignKeyPlan, eval: &EvalContext<'_>, key: &[&Datum]) -> SqlError {
+    let (child, parent) = (&reference.child, &reference.parent);
+    let message = format!(
+        "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+        child.table.name, reference.key.name
+    );
+    let detail = if key.iter().any(|v| v.is_null()) {
+        "MATCH FULL does not allow mixing of null and nonnull key values.".to_owned()
+    } else if !may_know_key(child, &reference.child_columns, eval) {
+        format!("Key is not present in table \"{}\".", parent.table.name)
+    } else {
+        format!(
+            "Key {}={} is not present in table \"{}\".",
+            names(child, &reference.child_columns),
+            texts(child, &reference.child_columns, key, eval),
+            parent.table.name
+        )
+    };
+    fk_error(message, detail, child, reference, eval)
+}
+
+/// 23503 for a key that rows still refer to; `key` holds its values in the constraint's order.
+pub(super) fn still_referenced(
+    reference: &ForeignKeyPlan,
+    eval: &EvalContext<'_>,
+    key: &[&Datum],
+) -> SqlError {
+    let (child, parent) = (&reference.child, &reference.parent);
+    let message = format!(
+        "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+        parent.table.name, reference.key.name, child.table.name
+    );
+    let key = match may_know_key(parent, &reference.parent_columns, eval) {
+        true => {
+            let columns = &reference.parent_columns;
+            format!("Key {}={}", names(parent, columns), texts(parent, columns, key, eval))
+        }
+        false => "Key".to_owned(),
+    };
+    let detail = format!("{key} is still referenced from table \"{}\".", child.table.name);
+    fk_error(message, detail, child, reference, eval)
+}
+
+fn fk_error(
+    message: String,
+    detail: String,
+    child: &TableCodec,
+    reference: &ForeignKeyPlan,
+    eval: &EvalContext<'_>,
+) -> SqlError {
+    SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+        .with_detail(detail)
+        .with_table(schema_name(eval.call.catalog, child.table.schema), child.table.name.clone())
+        .with_constraint(reference.key.name.clone())
+}
+
+/// Whether who runs the statement may read the columns of a key.
+fn may_know_key(codec: &TableCodec, columns: &[usize], eval: &EvalContext<'_>) -> bool {
+    let numbers = columns.iter().map(|at| *at as i16 + 1);
+    may_know(eval.call.catalog, eval.call.session.role, &codec.table, numbers)
+}
+
+fn names(codec: &TableCodec, columns: &[usize]) -> String {
+    let names: Vec<&str> = columns.iter().map(|c| &*codec.table.columns[*c].name).collect();
+    format!("({})", names.join(", "))
+}
+
+fn texts(codec: &TableCodec, columns: &[usize], key: &[&Datum], eval: &EvalContext<'_>) -> String {
+    row_text(columns.iter().zip(key).map(|(c, v)| (codec.column_type(*c).oid, (*v).clone())), eval)
+}
+
+/// Where the keys stand that a foreign key may refer to.
+fn referenced_span(reference: &ForeignKeyPlan) -> Span {
+    let parent = &reference.parent;
+    let index = parent.indexes.iter().find(|index| index.oid == reference.key.referenced_index);
+    index.map_or_else(|| parent.span(), |index| index.span())
+}
+
+/// Looks up the key of every row of the referencing table. With `Hold::Table`, which is for who has locked the referenced
+/// table, nothing may change there until commit.
+pub(crate) async fn check_all_references(
+    reference: &Arc<ForeignKeyPlan>,
+    hold: Hold,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let only = std::slice::from_ref(reference);
+    let child = &reference.child;
+    let txn = cx.txn.open(cx.node);
+    let view = txn.fresh_view().pinned();
+    if hold == Hold::Table {
+        txn.require_span(referenced_span(reference), view.ts());
+    }
+    let mut references = References::new(&cx.node.db, only, hold);
+    if hold == Hold::Kept {
+        references.look_in(view.clone());
+    }
+    let mut rows = table_cursor(view, child.span());
+    let (mut values, mut count) = (vec![Datum::Null; child.width()], 0);
+    while rows.refill(child).await? {
+        cx.cancel.check()?;
+        while let Some((key, row)) = rows.next_in_block() {
+            child.decode(key, row, &reference.child_columns, &mut values)?;
+            count += 1;
+            references.note(only, &values, count)?;
+        }
+        references.check_if_many(only, cx).await?;
+    }
+    references.finish(only, cx).await
+}

@@ -1,0 +1,120 @@
+//! ON CONFLICT: the row that stands in the way, and its update.
+
+use super::Change;
+use crate::catalog::schema_name;
+use crate::exec::access::ExecContext;
+use crate::exec::write::exclusion::Candidate;
+use crate::plan::{ConflictPlan, ConflictUpdate};
+use crate::table::TableCodec;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use bytes::Bytes;
+use txn::Key;
+
+/// What `xmax` shows of a row that the statement has found and locked: transactions have no small numbers here.
+const SOME_TRANSACTION: Oid = Oid(1);
+
+impl Change<'_, '_> {
+    /// The row that stands in the way of a new one, if ON CONFLICT handles it: key and values.
+    pub(super) async fn find_conflict(
+        &mut self,
+        key: &Key,
+        values: &[Datum],
+        on_conflict: &ConflictPlan,
+    ) -> Result<Option<(Key, Vec<Datum>)>> {
+        let handles = |index: Oid| on_conflict.arbiter.is_none_or(|arbiter| arbiter == index);
+        let codec = &self.modify.codec;
+        let examined = codec.indexes.iter().filter(|index| handles(index.oid));
+        if let Some(index) = examined.clone().find(|index| index.deferral.is_deferrable()) {
+            return Err(deferrable_arbiter(self.cx, codec, &index.name));
+        }
+        let by_key = !self.codec().has_row_id() && handles(self.codec().table.primary_key);
+        if by_key && let Some(row) = self.lock_latest(key).await? {
+            return Ok(Some((key.clone(), self.decode(key, &row)?)));
+        }
+        for at in 0..self.codec().indexes.len() {
+            let index = &self.codec().indexes[at];
+            if !handles(index.oid) || index.successor().is_some() {
+                continue;
+            }
+            if let Some(candidate) = Candidate::new(codec, at, key, values, &self.eval)?
+                && let Some(conflict) = Box::pin(candidate.settled_conflict(self.cx, &self.eval)).await?
+            {
+                // Only DO NOTHING comes this far, and looks at no values.
+                return Ok(Some((conflict.row, vec![])));
+            }
+            let Some(entry) = self.entry(at, values, key)?.filter(|entry| entry.exclusive) else { continue };
+            if let Some(existing) = self.row_with(&entry.key.into()).await? {
+                return Ok(Some(existing));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The row that has a unique key, locked. If there is none the key is locked, for the new row.
+    ///
+    /// The row first, as everybody who changes one: only then it is certain that the key is still its own.
+    async fn row_with(&mut self, unique: &Key) -> Result<Option<(Key, Vec<Datum>)>> {
+        loop {
+            let Some(suffix) = self.latest(unique).await? else {
+                match self.lock_latest(unique).await? {
+                    None => return Ok(None),
+                    Some(_) => continue,
+                }
+            };
+            let key = Key::from(self.codec().key_from_suffix(&suffix));
+            let row = self.lock_latest(&key).await?;
+            if self.latest(unique).await? == Some(suffix) {
+                let row = row.ok_or_else(|| SqlError::internal("unique entry without row"))?;
+                let values = self.decode(&key, &row)?;
+                return Ok(Some((key, values)));
+            }
+        }
+    }
+
+    async fn latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        self.cx.txn.open(self.cx.node).get_latest(key).await.map_err(txn_error)
+    }
+
+    pub(super) async fn on_conflict(
+        &mut self,
+        proposed: &[Datum],
+        (key, existing): (Key, Vec<Datum>),
+        on_conflict: &ConflictPlan,
+    ) -> Result<()> {
+        let ConflictUpdate::Update { columns, values: set, filter } = &on_conflict.action else {
+            return Ok(());
+        };
+        if self.wrote(&key) {
+            return Err(SqlError::new(
+                SqlState::CARDINALITY_VIOLATION,
+                "ON CONFLICT DO UPDATE command cannot affect row a second time",
+            )
+            .with_hint(
+                "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
+            ));
+        }
+        let both: Vec<Datum> = existing.iter().chain(proposed).cloned().collect();
+        if let Some(filter) = filter
+            && !matches!(self.row_values(filter, &both).await?[..], [Datum::Bool(true)])
+        {
+            return Ok(());
+        }
+        let mut values = existing.clone();
+        for (column, value) in columns.iter().zip(self.row_values(set, &both).await?) {
+            values[*column] = value;
+        }
+        let xmax = self.xmax(SOME_TRANSACTION);
+        self.replace(&key, &existing, values, &xmax).await
+    }
+}
+
+/// What is checked at the end cannot decide what happens to a row now.
+fn deferrable_arbiter(cx: &ExecContext<'_>, codec: &TableCodec, index: &str) -> SqlError {
+    let message =
+        "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+    let schema = schema_name(cx.txn.catalog().snapshot(), codec.table.schema);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_table(schema, codec.table.name.clone())
+        .with_constraint(index)
+}

@@ -1,0 +1,49 @@
+//! Constraints that look at rows beside the one that changes: exclusion constraints, and whatever is deferrable.
+
+use super::Change;
+use crate::Result;
+use crate::exec::access::Timing;
+use crate::exec::write::{exclusion, shared_key};
+use crate::table::IndexCodec;
+use crate::types::Datum;
+use txn::Key;
+
+impl Change<'_, '_> {
+    /// Whether rows may have keys of others until the transaction ends.
+    pub(super) fn shares_keys(&self) -> bool {
+        let constraints = &self.cx.txn.constraints;
+        let deferred = |index: &IndexCodec| {
+            index.is_shared() && constraints.timing(index.constraint, index.deferral) == Timing::Deferred
+        };
+        self.modify.codec.indexes.iter().any(deferred)
+    }
+
+    /// An exclusion constraint looks at a row's new values.
+    pub(super) async fn admit(&mut self, index: usize, key: &Key, values: &[Datum]) -> Result<()> {
+        if self.modify.codec.indexes[index].exclusion.is_none() {
+            return Ok(());
+        }
+        Box::pin(exclusion::admit(self.cx, &self.modify.codec, index, (key, values), &self.eval)).await
+    }
+
+    /// Whether a change touches what an exclusion constraint compares: its entries do not hold all of it.
+    pub(super) fn changes_excluded(&self, index: usize, old: &[Datum], values: &[Datum]) -> Result<bool> {
+        match &self.modify.codec.indexes[index].exclusion {
+            None => Ok(false),
+            Some(exclusion) => exclusion.differ(&self.eval, old, values),
+        }
+    }
+
+    /// All rows have changed: what is deferrable, but not deferred, is checked. What a statement around this one has
+    /// left open waits for that one's end.
+    pub(in crate::exec) async fn check_deferrable(&mut self) -> Result<()> {
+        let ((shared, excluded), constraints) = (self.since, &self.cx.txn.constraints);
+        if constraints.shared_from_now() > shared {
+            Box::pin(shared_key::settle(self.cx, shared, false)).await?;
+        }
+        if self.cx.txn.constraints.excluded.len() > excluded {
+            Box::pin(exclusion::check_deferrable(self.cx, excluded, false)).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,37 @@
+//! Subqueries that run before a modification: `plan::modify::first`.
+
+use crate::exec::access::{AllRows, ExecContext};
+use crate::exec::row::select::{self, SelectState};
+use crate::plan::{First, Plan};
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState};
+
+/// The parameters of the statement with the answers behind them.
+pub(super) async fn answer(
+    first: &First,
+    plan: &Plan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Datum>> {
+    let mut answered = params.to_vec();
+    answered.resize(first.params, Datum::Null);
+    for query in &first.queries {
+        let (mut state, mut found) = (SelectState::default(), AllRows::default());
+        // One row more than there may be tells that there are too many.
+        let most = if query.all.is_some() { None } else { Some(2) };
+        select::run(&mut state, plan, &query.select, params, cx, most, &mut found).await?;
+        let mut values = found.0.into_iter().filter_map(|mut row| row.pop());
+        answered.push(match query.all {
+            Some(ty) => Datum::array(ty, values.collect()),
+            None => {
+                let value = values.next().unwrap_or(Datum::Null);
+                if values.next().is_some() {
+                    let message = "more than one row returned by a subquery used as an expression";
+                    return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message));
+                }
+                value
+            }
+        });
+    }
+    Ok(answered)
+}

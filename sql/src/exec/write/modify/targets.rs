@@ -1,0 +1,260 @@
+//! The rows that an UPDATE or DELETE changes, locked, in batches.
+
+use super::{BATCH, Change, Collected};
+use crate::exec::access::lock::follow;
+use crate::exec::access::read::{Cursor, lookup, whole_key};
+use crate::exec::access::{Progress, shown_writer};
+use crate::exec::batch::{self as relational, BatchState};
+use crate::exec::row::select::passes;
+use crate::ir::GivenSlot;
+use crate::plan::{Access, TableRead, TargetQuery, TargetRows};
+use crate::table::system_value;
+use crate::types::Datum;
+use crate::{Result, SqlError, txn_error};
+use txn::{Key, Locked, Lookup, ReadView, WaitPolicy};
+
+/// The rows to change: each with its values, then what the query found with it elsewhere.
+pub(super) enum Targets {
+    /// One row by its key.
+    Key(Option<Key>),
+    Cursor(Box<Cursor>),
+    Query {
+        state: Box<BatchState>,
+        ended: bool,
+    },
+}
+
+type Batch = Vec<(Key, Vec<Datum>)>;
+
+impl Targets {
+    pub(super) async fn open(change: &mut Change<'_, '_>, rows: &TargetRows) -> Result<Targets> {
+        let read = match rows {
+            TargetRows::Table(read) => read,
+            TargetRows::Query(_) => {
+                // A join may find a row several times: only its first match counts.
+                change.once = true;
+                let state = Box::new(BatchState::over(change.given.clone()));
+                return Ok(Targets::Query { state, ended: false });
+            }
+        };
+        if let Access::Key(bounds) = &read.access {
+            return Ok(Targets::Key(whole_key(&read.codec, bounds, &change.eval)?));
+        }
+        if let Access::Current(cursor) = &read.access {
+            let table = &read.codec.table;
+            return Ok(Targets::Key(Some(change.cx.info.locks.identity.current_row(cursor, table)?)));
+        }
+        let view = match change.sees_latest {
+            true => change.latest_view(),
+            false => change.cx.txn.view(change.cx.node),
+        };
+        Ok(Targets::Cursor(Box::new(Cursor::open(read, view, &change.eval).await?)))
+    }
+
+    /// The next rows to change; `None` at the end.
+    pub(super) async fn next(
+        &mut self,
+        change: &mut Change<'_, '_>,
+        rows: &TargetRows,
+    ) -> Result<Option<Batch>> {
+        match (self, rows) {
+            (Targets::Query { ended: true, .. }, _) => Ok(None),
+            (Targets::Query { state, ended }, TargetRows::Query(query)) => {
+                let found = change.found(state, query, ended).await?;
+                change.lock_found(query, found).await.map(Some)
+            }
+            (found, TargetRows::Table(read)) => found.next_read(change, read).await,
+            _ => Err(SqlError::internal("targets of another kind than planned")),
+        }
+    }
+
+    /// For MERGE: source rows without a row of the target, and those with one, locked.
+    pub(super) async fn next_merged(
+        &mut self,
+        change: &mut Change<'_, '_>,
+        rows: &TargetRows,
+    ) -> Result<Option<(Vec<Vec<Datum>>, Batch)>> {
+        let (Targets::Query { state, ended }, TargetRows::Query(query)) = (self, rows) else {
+            return Err(SqlError::internal("MERGE without a query"));
+        };
+        if *ended {
+            return Ok(None);
+        }
+        let found = change.found(state, query, ended).await?;
+        let (unmatched, matched): (Vec<_>, Vec<_>) = found.into_iter().partition(|row| row[0].is_null());
+        let unmatched = unmatched.iter().map(|row| change.whole(row)).collect();
+        Ok(Some((unmatched, change.lock_found(query, matched).await?)))
+    }
+
+    async fn next_read(&mut self, change: &mut Change<'_, '_>, read: &TableRead) -> Result<Option<Batch>> {
+        match self {
+            Targets::Query { .. } => Err(SqlError::internal("targets of another kind than planned")),
+            Targets::Key(key) => {
+                let Some(key) = key.take() else { return Ok(None) };
+                // A row that the snapshot does not have is no target, and is not waited for.
+                if !change.sees(&key).await? {
+                    return Ok(None);
+                }
+                let locked = change.lock(&key, change.strength()).await?;
+                if locked.changed_since_snapshot {
+                    return Ok(Some(change.changed_target(read, key, locked).await?.into_iter().collect()));
+                }
+                let Some(row) = change.newest(&key, locked).await? else { return Ok(Some(vec![])) };
+                let values = change.decode(&key, &row)?;
+                let passes = passes(read, &change.eval, &values)?;
+                Ok(Some(if passes { vec![(key, values)] } else { vec![] }))
+            }
+            Targets::Cursor(cursor) => {
+                let mut batch = vec![];
+                loop {
+                    while let Some((key, row)) = cursor.next_in_block() {
+                        let values = change.decode(key, row)?;
+                        if passes(read, &change.eval, &values)? {
+                            batch.push((Key::copy_from_slice(key), values));
+                        }
+                        if batch.len() == BATCH {
+                            return change.lock_batch(read, batch).await.map(Some);
+                        }
+                    }
+                    change.cx.cancel.check()?;
+                    if !cursor.refill(&read.codec).await? {
+                        break;
+                    }
+                }
+                if batch.is_empty() { Ok(None) } else { change.lock_batch(read, batch).await.map(Some) }
+            }
+        }
+    }
+}
+
+impl Change<'_, '_> {
+    /// Shows the rows as they are now.
+    fn latest_view(&mut self) -> ReadView {
+        let view = self.cx.txn.open(self.cx.node).fresh_view();
+        self.found_at = Some(view.ts());
+        view
+    }
+
+    /// Whether the row is there for the statement.
+    async fn sees(&mut self, key: &Key) -> Result<bool> {
+        if self.sees_latest {
+            let view = self.latest_view();
+            return Ok(Box::pin(lookup(&view, key)).await?.is_some());
+        }
+        match self.cx.txn.read_cached(self.cx.node, key, |_| ()) {
+            Lookup::Found(()) => Ok(true),
+            Lookup::Absent => Ok(false),
+            Lookup::Wait => {
+                let view = self.cx.txn.view(self.cx.node);
+                Ok(Box::pin(lookup(&view, key)).await?.is_some())
+            }
+        }
+    }
+
+    /// Locks rows found by a scan. Rows that changed meanwhile are asked again; rows that went away
+    /// drop out.
+    async fn lock_batch(&mut self, read: &TableRead, batch: Batch) -> Result<Batch> {
+        let mut kept = Vec::with_capacity(batch.len());
+        for (key, values) in batch {
+            let locked = self.lock_seen(&key).await?;
+            if !locked.changed_since_snapshot {
+                kept.push((key, values));
+                continue;
+            }
+            kept.extend(self.changed_target(read, key, locked).await?);
+        }
+        Ok(kept)
+    }
+
+    /// A locked row that has changed since it was found, if its newest version still fits.
+    async fn changed_target(
+        &mut self,
+        read: &TableRead,
+        key: Key,
+        locked: Locked,
+    ) -> Result<Option<(Key, Vec<Datum>)>> {
+        let Some((key, values)) = self.newest_of(key, locked).await? else { return Ok(None) };
+        Ok(read.fits(&self.eval, &values)?.then_some((key, values)))
+    }
+
+    /// The newest version of a locked row that has changed since it was found, and its key, where it is locked too.
+    async fn newest_of(&mut self, found: Key, locked: Locked) -> Result<Option<(Key, Vec<Datum>)>> {
+        let since = match self.found_at {
+            Some(found_at) => found_at,
+            None => self.cx.txn.open(self.cx.node).statement_ts(),
+        };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let (table, mode) = (&self.modify.codec.table.name, self.strength());
+        let Some(key) = follow(self.cx, table, found.clone(), since, mode, wait).await? else {
+            return Ok(None);
+        };
+        let latest = match key == found {
+            true => self.newest(&key, locked).await?,
+            false => self.cx.txn.open(self.cx.node).get_latest(&key).await.map_err(txn_error)?,
+        };
+        let Some(row) = latest else { return Ok(None) };
+        let values = self.decode(&key, &row)?;
+        Ok(Some((key, values)))
+    }
+
+    /// The next rows of the query that finds them.
+    async fn found(
+        &mut self,
+        state: &mut BatchState,
+        query: &TargetQuery,
+        ended: &mut bool,
+    ) -> Result<Vec<Vec<Datum>>> {
+        let mut batch = Collected::default();
+        let params = self.eval.params;
+        let run = relational::run(state, self.plan, &query.rows, params, self.cx, None, &mut batch);
+        *ended = matches!(Box::pin(run).await?, Progress::Done(_));
+        Ok(batch.rows)
+    }
+
+    /// Locks rows that a query found: key, columns, what came from elsewhere. A row that changed since
+    /// the snapshot is looked for again, in its newest version.
+    async fn lock_found(&mut self, query: &TargetQuery, found: Vec<Vec<Datum>>) -> Result<Batch> {
+        let mut kept = Vec::with_capacity(found.len());
+        for row in found {
+            // An outer join may find no row of the target.
+            let Some(Datum::Bytes(key)) = row.first() else { continue };
+            let key = Key::copy_from_slice(key);
+            let locked = self.lock_seen(&key).await?;
+            if !locked.changed_since_snapshot {
+                kept.push((key, self.whole(&row)));
+                continue;
+            }
+            let Some((key, values)) = self.newest_of(key, locked).await? else { continue };
+            let live = self.codec().table.live_columns();
+            let mut target: Vec<Datum> = live.map(|c| values[c.number as usize - 1].clone()).collect();
+            for number in &query.system {
+                target.push(self.system_column(*number, &key).await?);
+            }
+            let mut given = self.given.clone();
+            given.set(GivenSlot::Target, vec![target]);
+            if let Some(row) = self.query_rows(&query.recheck, given).await?.first() {
+                kept.push((key, self.whole(row)));
+            }
+        }
+        Ok(kept)
+    }
+
+    /// A system column of the newest version of a row.
+    async fn system_column(&mut self, number: i16, key: &Key) -> Result<Datum> {
+        let view = self.cx.txn.open(self.cx.node).fresh_view();
+        let writer = shown_writer(view.writer(key).await.map_err(txn_error)?, self.cx.info)?;
+        system_value(self.codec(), number, key, writer)
+    }
+
+    /// A found row as its table's row, dropped columns included, then what came with it.
+    fn whole(&self, found: &[Datum]) -> Vec<Datum> {
+        let codec = self.codec();
+        let mut values = vec![Datum::Null; codec.width()];
+        let (own, elsewhere) = found[1..].split_at(codec.table.live_columns().count());
+        for (column, value) in codec.table.live_columns().zip(own) {
+            values[column.number as usize - 1] = value.clone();
+        }
+        values.extend_from_slice(elsewhere);
+        values
+    }
+}

@@ -1,0 +1,254 @@
+//! What a row's going, or the change of its key, does to the rows that refer to it: the actions of
+//! foreign keys. They run when the statement has changed all its rows, as PostgreSQL's triggers do:
+//! row by row, constraint by constraint in the order of their making, and what an action changes is
+//! followed before the next one begins. The tasks stand on a stack of their own: chains of rows may be
+//! longer than a thread's stack is deep.
+
+use super::children::{has_children, keep_out_new, referring};
+use super::modify::Change;
+use super::trigger::Changed;
+use super::{constraint, foreign_key};
+use crate::catalog::ReferentialAction as Action;
+use crate::exec::access::deferred::keys::{Cause, Missing};
+use crate::exec::access::read::as_type;
+use crate::exec::access::{Timing, lock_relation};
+use crate::expr::{CallContext, Compiled, EvalContext, compile};
+use crate::info::{Behalf, SessionInfo};
+use crate::ir::Expr;
+use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, TargetRows};
+use crate::types::{Datum, TypeRef};
+use crate::words::{TriggerEvent, TriggerTiming};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::collections::HashMap;
+use std::sync::Arc;
+use txn::{LockObject, TableMode, WaitPolicy};
+
+/// A row of a referenced table before and after; `None`: it went away.
+pub(super) type Replaced = (Vec<Datum>, Option<Vec<Datum>>);
+
+/// One foreign key that points at one changed row.
+struct Task {
+    reference: Arc<ForeignKeyPlan>,
+    row: Arc<Replaced>,
+}
+
+/// What rows of a referencing table have to pass, and the session as the table's owner has it: he changes them.
+#[derive(Clone)]
+struct Rule {
+    plan: Arc<ModifyPlan>,
+    owner: Arc<SessionInfo>,
+}
+
+/// The tables whose rows actions have changed, compiled once per statement.
+type Rules = HashMap<Oid, Rule>;
+
+/// To the triggers of a referencing table, all that actions do to it by one event is one statement.
+struct Cascade {
+    plan: Arc<ModifyPlan>,
+    event: TriggerEvent,
+    changed: Vec<Changed>,
+}
+
+impl Change<'_, '_> {
+    /// Carries out the actions of the foreign keys that point at changed rows, then asks again for the
+    /// keys whose rows were not there when the rows that refer to them were written.
+    pub(super) async fn settle(&mut self) -> Result<()> {
+        let mut tasks = vec![];
+        push_tasks(&mut tasks, self.modify, std::mem::take(&mut self.referenced));
+        let (mut rules, mut cascades) = (Rules::new(), vec![]);
+        while let Some(task) = tasks.pop() {
+            Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
+        }
+        for Cascade { plan, event, changed } in cascades {
+            let is_own = self.is_own_event(plan.codec.table.oid, event);
+            let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
+            heard.after = changed;
+            heard.after_rows().await?;
+            if !is_own {
+                heard.triggers_of_event(TriggerTiming::After, event).await?;
+            }
+        }
+        for missing in std::mem::take(&mut self.missing) {
+            Box::pin(foreign_key::settle(&missing, &self.eval, self.cx)).await?;
+        }
+        self.check_deferrable().await
+    }
+
+    async fn act(
+        &mut self,
+        task: &Task,
+        rules: &mut Rules,
+        tasks: &mut Vec<Task>,
+        cascades: &mut Vec<Cascade>,
+    ) -> Result<()> {
+        let (reference, (old, new)) = (&task.reference, &*task.row);
+        let key: Vec<Datum> = reference.parent_columns.iter().map(|c| old[*c].clone()).collect();
+        let stays = new
+            .as_ref()
+            .is_some_and(|new| foreign_key::same(&reference.parent, &reference.parent_columns, old, new));
+        if stays || key.iter().any(Datum::is_null) {
+            return Ok(());
+        }
+        let action = if new.is_some() { reference.key.on_update } else { reference.key.on_delete };
+        match action {
+            Action::NoAction => {
+                let missing = Missing { reference: reference.clone(), key, cause: Cause::Referenced };
+                match self.cx.txn.constraints.timing(reference.key.oid, reference.key.deferral()) {
+                    Timing::Deferred => self.cx.txn.constraints.wait(&self.cx.node.engine, &missing),
+                    Timing::Immediate => foreign_key::settle(&missing, &self.eval, self.cx).await,
+                }
+            }
+            Action::Restrict => {
+                let key: Vec<&Datum> = key.iter().collect();
+                if has_children(reference, &key, self.cx).await? {
+                    return Err(foreign_key::still_referenced(reference, &self.eval, &key));
+                }
+                Ok(())
+            }
+            Action::Cascade | Action::SetNull | Action::SetDefault => {
+                let rule = self.rule(reference, rules).await?;
+                let set = match (action, new) {
+                    (Action::Cascade, None) => None,
+                    (Action::Cascade, Some(new)) => Some(new_key(reference, new)?),
+                    _ => Some(self.emptied(reference, action, &rule.owner)?),
+                };
+                let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
+                let cascade = self.cascade(&rule, event, cascades).await?;
+                let (replaced, changed) =
+                    self.change_children(reference, &rule, &key, set.as_deref()).await?;
+                cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
+                push_tasks(tasks, &rule.plan, replaced);
+                if action == Action::SetDefault {
+                    // The default may be the very key that went away.
+                    let cause = Cause::Referenced;
+                    self.missing.push(Missing { reference: reference.clone(), key, cause });
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Whether this very statement runs a table's statement triggers for an event.
+    fn is_own_event(&self, table: Oid, event: TriggerEvent) -> bool {
+        table == self.modify.codec.table.oid && self.statement_events().contains(&event)
+    }
+
+    /// The place of the cascade that an action belongs to; a new one runs its BEFORE triggers. `None`: it is part of this
+    /// very statement, whose own rows its triggers of statements see too.
+    async fn cascade(
+        &mut self,
+        rule: &Rule,
+        event: TriggerEvent,
+        all: &mut Vec<Cascade>,
+    ) -> Result<Option<usize>> {
+        let table = rule.plan.codec.table.oid;
+        let has_statement_triggers = rule.plan.triggers.iter().any(|plan| !plan.trigger.each_row);
+        // Updated rows stay apart: `UPDATE OF` would go by the columns that the statement sets.
+        let is_own = self.is_own_event(table, event);
+        if has_statement_triggers && is_own && event == TriggerEvent::Delete {
+            return Ok(None);
+        }
+        if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
+            return Ok(Some(known));
+        }
+        if !is_own {
+            let mut cx = self.cx.with_info(&rule.owner);
+            Change::new(self.plan, &rule.plan, self.eval, &mut cx)
+                .triggers_of_event(TriggerTiming::Before, event)
+                .await?;
+        }
+        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
+        Ok(Some(all.len() - 1))
+    }
+
+    /// The rule of the referencing table, whose descriptor is held from now on.
+    async fn rule(&mut self, reference: &ForeignKeyPlan, rules: &mut Rules) -> Result<Rule> {
+        let table = reference.child.table.oid;
+        if let Some(rule) = rules.get(&table) {
+            return Ok(rule.clone());
+        }
+        let catalog = self.plan.catalog.clone();
+        let owner = self.cx.info.acting_as(&catalog, reference.child.table.owner, Behalf::Owner);
+        let cx = PlanContext { catalog, info: Arc::new(owner) };
+        let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
+        // As any change of the table: who must know all of its writers finds this one.
+        let child = &reference.child.table;
+        let object = LockObject::Table { database: child.database.0, table: table.0 };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;
+        constraint::pin_schema(self.plan, &rule.plan, self.cx).await?;
+        rules.insert(table, rule.clone());
+        Ok(rule)
+    }
+
+    /// NULL or the defaults for the key's columns.
+    fn emptied(
+        &self,
+        reference: &ForeignKeyPlan,
+        action: Action,
+        owner: &Arc<SessionInfo>,
+    ) -> Result<Vec<(usize, Compiled)>> {
+        let cx = PlanContext { catalog: self.plan.catalog.clone(), info: owner.clone() };
+        let emptied = |column: &usize| {
+            let value = match action {
+                Action::SetDefault => plan::default_of(&cx, reference.child.table.oid, *column)?,
+                _ => constant(Datum::Null, reference.child.column_type(*column))?,
+            };
+            Ok((*column, value))
+        };
+        reference.child_columns.iter().map(emptied).collect()
+    }
+
+    /// Deletes the rows that refer to a key, or sets some of their columns; the changed rows. The table's owner does it, and
+    /// who runs the statement hears of it: AFTER triggers run for him.
+    async fn change_children(
+        &mut self,
+        reference: &ForeignKeyPlan,
+        rule: &Rule,
+        key: &[Datum],
+        set: Option<&[(usize, Compiled)]>,
+    ) -> Result<(Vec<Replaced>, Vec<Changed>)> {
+        let Some(read) = referring(reference, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
+        keep_out_new(reference, key, self.cx)?;
+        let call = CallContext::new(&rule.owner, &self.plan.catalog);
+        let mut cx = self.cx.with_info(&rule.owner);
+        let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
+        change.sees_latest = true;
+        std::mem::swap(&mut change.held, &mut self.held);
+        match set {
+            None => change.delete(&TargetRows::Table(read)).await?,
+            Some(set) => change.update(&TargetRows::Table(read), set, &[]).await?,
+        }
+        let Change { referenced, missing, after, held, .. } = change;
+        self.missing.extend(missing);
+        self.held = held;
+        Ok((referenced, after))
+    }
+}
+
+/// The tasks of some changed rows on top of the stack, the first one uppermost.
+fn push_tasks(tasks: &mut Vec<Task>, modify: &ModifyPlan, rows: Vec<Replaced>) {
+    for row in rows.into_iter().rev() {
+        let row = Arc::new(row);
+        let of_row = modify.referenced_by.iter().rev();
+        tasks.extend(of_row.map(|reference| Task { reference: reference.clone(), row: row.clone() }));
+    }
+}
+
+fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Compiled)>> {
+    let pairs = reference.child_columns.iter().zip(&reference.parent_columns);
+    pairs
+        .map(|(child, parent)| {
+            let ty = reference.child.column_type(*child);
+            let value = as_type(new[*parent].clone(), ty.oid).ok_or_else(|| {
+                let name = crate::types::format_type(ty.oid, -1);
+                SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
+            })?;
+            Ok((*child, constant(value, ty)?))
+        })
+        .collect()
+}
+
+fn constant(value: Datum, ty: TypeRef) -> Result<Compiled> {
+    compile(&Expr::constant(value, ty), &|_| None)
+}

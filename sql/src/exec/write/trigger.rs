@@ -1,0 +1,357 @@
+//! Triggers: functions of the user that run before or after rows change, or once per statement.
+
+use super::modify::Change;
+use crate::bind::{self, Names};
+use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
+use crate::exec::access::deferred::triggers::WaitingTrigger;
+use crate::exec::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred};
+use crate::oid::derived::{row_array, row_type};
+use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
+use crate::table::TableCodec;
+use crate::types::{ArrayDim, ArrayValue, Datum, TypeRef};
+use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+impl Change<'_, '_> {
+    /// BEFORE ROW triggers; the row to write, or `None`: the row is left out.
+    pub(super) async fn before_row(
+        &mut self,
+        event: Event,
+        old: Option<&[Datum]>,
+        new: Option<Vec<Datum>>,
+    ) -> Result<Option<Vec<Datum>>> {
+        let mut row = new;
+        for trigger in self.firing(Timing::Before, true, event) {
+            match self.fire(&trigger, event, old, row.as_deref()).await? {
+                Returned::Nothing | Returned::Value(Datum::Null) => return Ok(None),
+                Returned::Record(record) if record.is_null => return Ok(None),
+                Returned::Record(record) if row.is_some() => {
+                    let fields = record.fields.iter().map(|(_, ty)| ty.oid);
+                    row = Some(self.row_of(fields.zip(record.values).collect())?);
+                }
+                Returned::Value(Datum::Record(record)) if row.is_some() => {
+                    row = Some(self.row_of(record.fields.clone())?);
+                }
+                Returned::Record(_) | Returned::Value(Datum::Record(_)) => {}
+                Returned::Value(_) | Returned::Set(_) => {
+                    let message = "cannot return non-composite value from function returning composite type";
+                    return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+                }
+            }
+        }
+        Ok(Some(row.unwrap_or_default()))
+    }
+
+    /// Keeps what AFTER ROW triggers want to see.
+    pub(super) fn keep_for_triggers(
+        &mut self,
+        event: Event,
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> Result<()> {
+        if !self.firing(Timing::After, true, event).is_empty() || self.shows_tables(event) {
+            for row in [old, new].into_iter().flatten() {
+                self.held.add(&self.cx.node.engine, row)?;
+            }
+            self.after.push((event, old.map(<[_]>::to_vec), new.map(<[_]>::to_vec)));
+        }
+        Ok(())
+    }
+
+    /// AFTER ROW triggers, row by row. Those of constraints may have to wait.
+    pub(super) async fn after_rows(&mut self) -> Result<()> {
+        let changed = std::mem::take(&mut self.after);
+        self.tables = self.changed_tables(&changed);
+        for (event, old, new) in changed {
+            for trigger in self.firing(Timing::After, true, event) {
+                let constraint = trigger.trigger.constraint.as_ref();
+                let constraints = &self.cx.txn.constraints;
+                let waits = constraint
+                    .is_some_and(|c| constraints.timing(c.oid, c.deferral) == deferred::Timing::Deferred);
+                if !waits {
+                    self.fire(&trigger, event, old.as_deref(), new.as_deref()).await?;
+                } else if self.concerns(&trigger, old.as_deref(), new.as_deref())? {
+                    let (old, new, codec) = (old.clone(), new.clone(), self.modify.codec.clone());
+                    let waiting = WaitingTrigger { plan: trigger, codec, event, old, new };
+                    self.cx.txn.constraints.wait_for_trigger(&self.cx.node.engine, waiting)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a trigger wants to see all rows that an event changes.
+    fn shows_tables(&self, event: Event) -> bool {
+        let shows = |plan: &Arc<TriggerPlan>| {
+            let trigger = &plan.trigger;
+            trigger.events.contains(&event) && (trigger.old_table.is_some() || trigger.new_table.is_some())
+        };
+        self.modify.triggers.iter().any(shows)
+    }
+
+    /// The rows before and after, for triggers that want to see all of them.
+    fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
+        let codec = &self.modify.codec;
+        let row = |row: &Vec<Datum>| record(codec, Some(row)).value();
+        let table =
+            |rows: Vec<Datum>| Datum::Array(Arc::new(ArrayValue::of(row_type(codec.table.oid), rows)));
+        let of_event = |event: Event| {
+            let rows = || changed.iter().filter(move |(of, ..)| *of == event);
+            let old = rows().filter_map(|(_, old, _)| old.as_ref()).map(row).collect();
+            let new = rows().filter_map(|(.., new)| new.as_ref()).map(row).collect();
+            ChangedTable { event, old: table(old), new: table(new) }
+        };
+        let events = [Event::Insert, Event::Update, Event::Delete];
+        events.into_iter().filter(|event| self.shows_tables(*event)).map(of_event).collect()
+    }
+
+    /// Triggers FOR EACH STATEMENT.
+    pub(super) async fn statement_triggers(&mut self, timing: Timing) -> Result<()> {
+        if self.modify.triggers.is_empty() {
+            return Ok(());
+        }
+        let mut events = self.statement_events();
+        if timing == Timing::After {
+            events.reverse();
+        }
+        for event in events {
+            self.triggers_of_event(timing, event).await?;
+        }
+        Ok(())
+    }
+
+    /// The same for one event.
+    pub(super) async fn triggers_of_event(&mut self, timing: Timing, event: Event) -> Result<()> {
+        for trigger in self.firing(timing, false, event) {
+            self.fire(&trigger, event, None, None).await?;
+        }
+        Ok(())
+    }
+
+    /// What the statement may do to rows, whether it finds any or not.
+    pub(super) fn statement_events(&self) -> Vec<Event> {
+        match &self.modify.action {
+            ModifyAction::Insert { on_conflict, .. } => match on_conflict.as_ref().map(|plan| &plan.action) {
+                Some(ConflictUpdate::Update { .. }) => vec![Event::Insert, Event::Update],
+                Some(ConflictUpdate::Nothing) | None => vec![Event::Insert],
+            },
+            ModifyAction::Update { .. } => vec![Event::Update],
+            ModifyAction::Delete { .. } | ModifyAction::Referential => vec![Event::Delete],
+            ModifyAction::Merge { steps, .. } => {
+                let event_of = |step: &MergeStep| match step.action {
+                    MergeStepAction::Insert { .. } => Some(Event::Insert),
+                    MergeStepAction::Update { .. } => Some(Event::Update),
+                    MergeStepAction::Delete => Some(Event::Delete),
+                    MergeStepAction::Nothing => None,
+                };
+                let all = [Event::Insert, Event::Update, Event::Delete];
+                all.into_iter().filter(|event| steps.iter().any(|s| event_of(s) == Some(*event))).collect()
+            }
+        }
+    }
+
+    /// The triggers that an event runs, in their order.
+    fn firing(&self, timing: Timing, each_row: bool, event: Event) -> Vec<Arc<TriggerPlan>> {
+        let fires = |plan: &&Arc<TriggerPlan>| {
+            let trigger = &plan.trigger;
+            let columns = &trigger.columns;
+            trigger.timing == timing
+                && trigger.each_row == each_row
+                && trigger.events.contains(&event)
+                && (event != Event::Update || columns.is_empty() || self.modify.sets_any(columns))
+        };
+        self.modify.triggers.iter().filter(fires).cloned().collect()
+    }
+
+    /// Whether the WHEN of a trigger is met.
+    fn concerns(&self, plan: &TriggerPlan, old: Option<&[Datum]>, new: Option<&[Datum]>) -> Result<bool> {
+        let Some(condition) = &plan.condition else { return Ok(true) };
+        let width = self.modify.codec.width();
+        let row = |row: Option<&[Datum]>| row.map_or_else(|| vec![Datum::Null; width], <[_]>::to_vec);
+        condition.passes(&self.eval, &[row(old), row(new)].concat())
+    }
+
+    async fn fire(
+        &mut self,
+        plan: &TriggerPlan,
+        event: Event,
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> Result<Returned> {
+        let codec = &self.modify.codec;
+        if !self.concerns(plan, old, new)? {
+            return Ok(Returned::Record(record(codec, new.or(old))));
+        }
+        let mut variables = variables(&plan.trigger, codec, &self.plan.catalog, event, old, new);
+        let array = TypeRef::of(row_array(codec.table.oid));
+        if let Some(tables) = self.tables.iter().find(|tables| tables.event == event) {
+            let named = [(&plan.trigger.old_table, &tables.old), (&plan.trigger.new_table, &tables.new)];
+            for (name, rows) in named.into_iter().filter_map(|(name, rows)| Some((name.as_ref()?, rows))) {
+                variables.add(&bind::changed_rows(name), array, rows.clone());
+            }
+        }
+        run(plan, variables, self.cx).await
+    }
+
+    /// A row of the table from the fields that a function gave back.
+    fn row_of(&self, given: Vec<(Oid, Datum)>) -> Result<Vec<Datum>> {
+        let codec = &self.modify.codec;
+        let wrong = |detail: String| {
+            let message = "returned row structure does not match the structure of the triggering table";
+            Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail))
+        };
+        let columns = codec.table.live_columns().count();
+        if given.len() != columns {
+            let given = given.len();
+            return wrong(format!(
+                "Number of returned columns ({given}) does not match expected column count ({columns})."
+            ));
+        }
+        let mut row = vec![Datum::Null; codec.width()];
+        for (number, (column, (ty, value))) in (1..).zip(codec.table.live_columns().zip(given)) {
+            let at = column.number as usize - 1;
+            let want = codec.column_type(at).oid;
+            if ty != want {
+                let names = Names { catalog: &self.plan.catalog, session: self.cx.info };
+                let (ty, want) = (names.format_type(ty, -1), names.format_type(want, -1));
+                return wrong(format!(
+                    "Returned type {ty} does not match expected type {want} in column {number}."
+                ));
+            }
+            row[at] = value;
+        }
+        Ok(row)
+    }
+}
+
+/// The rows that a statement has changed by one kind of event, as arrays of rows.
+#[derive(Debug)]
+pub(super) struct ChangedTable {
+    event: Event,
+    old: Datum,
+    new: Datum,
+}
+
+/// A row of a table as NEW or OLD; without one it is null, and its fields are there to ask for.
+fn record(codec: &TableCodec, row: Option<&[Datum]>) -> Record {
+    let place = |c: &Column| c.number as usize - 1;
+    let fields = codec.table.live_columns().map(|c| (c.name.clone(), codec.column_type(place(c))));
+    let null = Record::null(row_type(codec.table.oid), fields.collect());
+    match row {
+        Some(row) => {
+            let values = codec.table.live_columns().map(|c| row[place(c)].clone()).collect();
+            Record { values, is_null: false, ..null }
+        }
+        None => null,
+    }
+}
+
+/// What the function of a trigger finds.
+fn variables(
+    trigger: &Trigger,
+    codec: &TableCodec,
+    catalog: &CatalogSnapshot,
+    event: Event,
+    old: Option<&[Datum]>,
+    new: Option<&[Datum]>,
+) -> Variables {
+    let table = &codec.table;
+    let mut variables = Variables::default();
+    variables.add_record("new", record(codec, new));
+    variables.add_record("old", record(codec, old));
+    let schema = schema_name(catalog, table.schema);
+    let event = match event {
+        Event::Insert => "INSERT",
+        Event::Update => "UPDATE",
+        Event::Delete => "DELETE",
+        Event::Truncate => "TRUNCATE",
+    };
+    let texts = [
+        ("tg_name", trigger.name.as_str()),
+        ("tg_when", if trigger.timing == Timing::Before { "BEFORE" } else { "AFTER" }),
+        ("tg_level", if trigger.each_row { "ROW" } else { "STATEMENT" }),
+        ("tg_op", event),
+        ("tg_relname", &table.name),
+        ("tg_table_name", &table.name),
+        ("tg_table_schema", &schema),
+    ];
+    for (name, value) in texts {
+        variables.add(name, TypeRef::of(Oid::TEXT), Datum::text(value));
+    }
+    variables.add("tg_relid", TypeRef::of(Oid::OID), Datum::Oid(table.oid));
+    let count = trigger.args.len() as i32;
+    variables.add("tg_nargs", TypeRef::of(Oid::INT4), Datum::Int4(count));
+    // The only arrays of PostgreSQL that begin at 0.
+    let mut args = ArrayValue::of(Oid::TEXT, trigger.args.iter().map(Datum::text).collect());
+    args.dims.iter_mut().for_each(|dim: &mut ArrayDim| dim.lower = 0);
+    variables.add("tg_argv", TypeRef::of(Oid::TEXT_ARRAY), Datum::Array(Arc::new(args)));
+    variables
+}
+
+/// Runs the triggers on TRUNCATE of a table.
+pub(crate) async fn truncated(table: Oid, timing: Timing, cx: &mut ExecContext<'_>) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let Some(descriptor) = catalog.table(table) else { return Ok(()) };
+    let runs = |trigger: &Trigger| trigger.timing == timing && trigger.events.contains(&Event::Truncate);
+    if !descriptor.triggers.iter().any(runs) {
+        return Ok(());
+    }
+    let codec = TableCodec::of(&catalog, table)?;
+    for plan in trigger_plans(&catalog, descriptor, cx.info.plan_settings().is_replica)? {
+        if runs(&plan.trigger) {
+            let variables = variables(&plan.trigger, &codec, &catalog, Event::Truncate, None, None);
+            run(&plan, variables, cx).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs what waits and is no longer deferred; with `all`, each one. Whether there was one.
+pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<bool> {
+    let (mut kept, mut ran) = (vec![], false);
+    for waiting in cx.txn.constraints.triggers.take() {
+        let constraint = waiting.plan.trigger.constraint.as_ref();
+        let timing = constraint.map(|c| cx.txn.constraints.timing(c.oid, c.deferral));
+        if !all && timing == Some(deferred::Timing::Deferred) {
+            kept.push(waiting);
+            continue;
+        }
+        cx.cancel.check()?;
+        let WaitingTrigger { plan, codec, event, old, new } = waiting;
+        let catalog = cx.txn.catalog().shared().clone();
+        let is_there = |table: &TableDescriptor| table.triggers.iter().any(|now| now.oid == plan.trigger.oid);
+        if !catalog.table(codec.table.oid).is_some_and(is_there) {
+            continue;
+        }
+        let variables = variables(&plan.trigger, &codec, &catalog, event, old.as_deref(), new.as_deref());
+        run(&plan, variables, cx).await?;
+        ran = true;
+    }
+    let since = cx.txn.constraints.triggers.take();
+    kept.into_iter().chain(since).for_each(|waiting| cx.txn.constraints.triggers.push(waiting));
+    Ok(ran)
+}
+
+async fn run(plan: &TriggerPlan, variables: Variables, cx: &mut ExecContext<'_>) -> Result<Returned> {
+    let may_end = std::mem::replace(&mut cx.txn.may_end, MayEnd::No);
+    let depth = cx.info.clone();
+    let _inside = depth.trigger_depth.enter();
+    let catalog = cx.txn.catalog().shared().clone();
+    let run = async |cx: &mut ExecContext<'_>| cx.runner.run_trigger(plan, variables, cx).await;
+    let returned = match catalog.function(plan.trigger.function) {
+        Some(function) => cx.for_function(function, run).await,
+        None => Err(SqlError::internal("trigger without its function")),
+    };
+    cx.txn.may_end = may_end;
+    match returned? {
+        Returned::Nothing => Err(SqlError::new(
+            SqlState::FUNCTION_EXECUTED_NO_RETURN_STATEMENT,
+            "control reached end of trigger procedure without RETURN",
+        )),
+        returned => Ok(returned),
+    }
+}
+
+/// A changed row for AFTER triggers: what happened, before, after.
+pub(super) type Changed = (Event, Option<Vec<Datum>>, Option<Vec<Datum>>);

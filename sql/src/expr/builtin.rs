@@ -1,0 +1,47 @@
+//! Built-in functions of both kinds, `kernels` and `system`, behind one way to call them.
+
+use super::CallContext;
+use crate::kernels::set::Rows;
+use crate::kernels::{self, KernelContext};
+use crate::system::{self, SystemContext};
+use crate::types::Datum;
+use crate::{Oid, Result};
+
+/// The code of a function that answers `T`: a value, or rows.
+#[derive(Clone)]
+pub(super) enum Builtin<T> {
+    Kernel(fn(&KernelContext<'_>, &[Datum]) -> Result<T>),
+    System(fn(&SystemContext<'_>, &[Datum]) -> Result<T>),
+}
+
+impl<T> Builtin<T> {
+    #[inline]
+    pub(super) fn call(&self, cx: &CallContext<'_>, kernel: KernelContext<'_>, args: &[Datum]) -> Result<T> {
+        match self {
+            Builtin::Kernel(run) => run(&kernel, args),
+            Builtin::System(run) => {
+                run(&SystemContext { kernel, session: cx.session, catalog: cx.catalog }, args)
+            }
+        }
+    }
+}
+
+impl<T> std::fmt::Debug for Builtin<T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Builtin")
+    }
+}
+
+pub(super) fn scalar(function: Oid) -> Option<Builtin<Datum>> {
+    kernels::scalar(function).map(Builtin::Kernel).or_else(|| system::scalar(function).map(Builtin::System))
+}
+
+pub(super) fn set_returning(function: Oid) -> Option<Builtin<Rows>> {
+    let kernel = kernels::set_returning(function).map(Builtin::Kernel);
+    kernel.or_else(|| system::set_returning(function).map(Builtin::System))
+}
+
+/// Whether expressions can call a function of the registry.
+pub fn is_built(function: Oid) -> bool {
+    scalar(function).is_some() || set_returning(function).is_some()
+}

@@ -1,0 +1,154 @@
+//! Functions in FROM and set-returning ones in a select list: their rows over one row of slots.
+
+use super::builtin::{Builtin, set_returning};
+use crate::expr::{Compiled, EvalContext, Slots, compile};
+use crate::ir::{Expr, ExprKind, TableFunction};
+use crate::kernels::KernelContext;
+use crate::kernels::set::Rows;
+use crate::registry::Registry;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError};
+
+/// The values of one call, in order.
+pub(super) type Values = Rows;
+
+/// One call, compiled.
+#[derive(Debug)]
+pub(crate) struct SetFunction {
+    kind: Kind,
+    args: Vec<Compiled>,
+    types: Vec<Oid>,
+    result: Oid,
+    /// The columns that its values spread over; empty where a value is a column.
+    columns: Vec<(String, TypeRef)>,
+}
+
+#[derive(Debug)]
+enum Kind {
+    /// Any other expression: one row.
+    Scalar,
+    User(Oid),
+    Set {
+        run: Builtin<Rows>,
+        strict: bool,
+        returns_set: bool,
+    },
+}
+
+/// Compiles a call. Fails with 0A000 on a set-returning function that is not built.
+pub(crate) fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
+    let (function, args) = match &expr.kind {
+        ExprKind::SetCall { function, args } => (*function, args),
+        ExprKind::Call { function, args, .. } if set_returning(*function).is_some() => (*function, args),
+        _ => return scalar(expr, slots),
+    };
+    let compiled = |kind| {
+        Ok(SetFunction {
+            kind,
+            args: args.iter().map(|a| compile(a, slots)).collect::<Result<_>>()?,
+            types: args.iter().map(|a| a.ty.oid).collect(),
+            result: expr.ty.oid,
+            columns: Vec::new(),
+        })
+    };
+    if function >= Oid::FIRST_USER {
+        return compiled(Kind::User(function));
+    }
+    let row = Registry::get().proc(function);
+    let Some((run, row)) = set_returning(function).zip(row) else {
+        return match &expr.kind {
+            ExprKind::SetCall { .. } => {
+                Err(SqlError::not_built(format!("function {}", row.map_or("", |row| row.name))))
+            }
+            _ => scalar(expr, slots),
+        };
+    };
+    compiled(Kind::Set { run, strict: row.strict, returns_set: row.returns_set })
+}
+
+fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
+    let args = vec![compile(expr, slots)?];
+    Ok(SetFunction { kind: Kind::Scalar, args, types: Vec::new(), result: expr.ty.oid, columns: Vec::new() })
+}
+
+/// Compiles a function in FROM, whose values may be rows of columns.
+pub(crate) fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetFunction> {
+    let columns = if function.spread { function.columns.clone() } else { Vec::new() };
+    Ok(SetFunction { columns, ..set_function(&function.call, slots)? })
+}
+
+impl SetFunction {
+    /// The values over one row of slots.
+    pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
+        let args = self.args.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
+        match self.kind {
+            Kind::Scalar => Ok(Box::new(args.into_iter().map(Ok))),
+            Kind::User(function) => {
+                Ok(Box::new(eval.call.answers(function, &self.types, &args)?.into_iter().map(Ok)))
+            }
+            Kind::Set { strict: true, returns_set, .. } if args.iter().any(Datum::is_null) => {
+                let rows = if returns_set { 0 } else { 1 };
+                Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
+            }
+            Kind::Set { ref run, .. } => {
+                let kernel =
+                    KernelContext { columns: &self.columns, ..eval.call.kernel(&self.types, self.result) };
+                run.call(&eval.call, kernel, &args)
+            }
+        }
+    }
+}
+
+/// The rows of several calls side by side: short ones are filled up with nulls.
+pub(crate) struct SideBySide {
+    calls: Vec<(Values, Option<usize>)>,
+    ordinality: bool,
+    row: i64,
+}
+
+/// Starts all calls over one row of slots. With `ordinality` the row's number, from 1, comes last.
+pub(crate) fn side_by_side(
+    calls: &[SetFunction],
+    ordinality: bool,
+    eval: &EvalContext<'_>,
+    slots: &[Datum],
+) -> Result<SideBySide> {
+    let start = |call: &SetFunction| {
+        let spread = (!call.columns.is_empty()).then_some(call.columns.len());
+        Ok((call.values(eval, slots)?, spread))
+    };
+    let calls = calls.iter().map(start).collect::<Result<_>>()?;
+    Ok(SideBySide { calls, ordinality, row: 0 })
+}
+
+impl Iterator for SideBySide {
+    type Item = Result<Vec<Datum>>;
+
+    fn next(&mut self) -> Option<Result<Vec<Datum>>> {
+        let mut any = false;
+        let mut row = Vec::with_capacity(self.calls.len() + 1);
+        for (call, spread) in &mut self.calls {
+            let value = match call.next().transpose() {
+                Err(error) => return Some(Err(error)),
+                Ok(value) => value,
+            };
+            any |= value.is_some();
+            match (spread, value) {
+                (None, value) => row.push(value.unwrap_or(Datum::Null)),
+                (Some(width), Some(Datum::Record(fields))) => {
+                    let fields = fields.iter().map(|(_, value)| value.clone());
+                    row.extend(fields.chain(std::iter::repeat(Datum::Null)).take(*width));
+                }
+                (Some(width), _) => row.extend(std::iter::repeat_n(Datum::Null, *width)),
+            }
+        }
+        if !any {
+            return None;
+        }
+        self.row += 1;
+        if self.ordinality {
+            row.push(Datum::Int8(self.row));
+        }
+        Some(Ok(row))
+    }
+}

@@ -1,0 +1,180 @@
+//! What functions ask of their session: kernels change nothing themselves. The session does it when the statement is
+//! done; until then the statements of a function's body see its settings through `SessionInfo::current`.
+
+use super::behalf::Behalf;
+use super::role::NONE;
+use super::{SessionInfo, schemas_of};
+use crate::Oid;
+use crate::catalog::CatalogSnapshot;
+use crate::privilege::member::is_superuser;
+use crate::settings::{Live, take_over};
+use crate::words::Ending;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub enum Effect {
+    Setting(SettingChange),
+    Warning(crate::SqlError),
+    /// `pg_notify`.
+    Notify {
+        channel: String,
+        payload: String,
+    },
+    /// `saga_start`: there is work once the transaction has committed.
+    Sagas,
+}
+
+/// `set_config`: one setting's new value, checked already.
+#[derive(Clone, Debug)]
+pub struct SettingChange {
+    pub name: String,
+    pub value: String,
+    /// Until the end of the transaction only.
+    pub local: bool,
+}
+
+/// What a statement asked for.
+#[derive(Debug, Default)]
+pub struct Effects(parking_lot::Mutex<Asked>);
+
+#[derive(Debug, Default)]
+struct Asked {
+    now: Mark,
+    others: Vec<Effect>,
+    /// The versions that there were.
+    versions: u64,
+    /// What a procedure has committed.
+    committed: Mark,
+}
+
+/// What was asked for at some point, for going back to it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Mark {
+    /// The newest change of each setting, in their order.
+    settings: Vec<SettingChange>,
+    /// Another one for other settings; 0: there are none.
+    version: u64,
+    others: usize,
+}
+
+impl Asked {
+    fn changed(&mut self) {
+        self.versions += 1;
+        self.now.version = if self.now.settings.is_empty() { 0 } else { self.versions };
+    }
+
+    /// Warnings have been given, whatever happens to the rest.
+    fn back_to(&mut self, mark: Mark) {
+        let since = self.others.split_off(mark.others.min(self.others.len()));
+        self.others.extend(since.into_iter().filter(|effect| matches!(effect, Effect::Warning(_))));
+        self.now = mark;
+    }
+}
+
+impl Effects {
+    pub fn ask(&self, effect: Effect) {
+        let mut asked = self.0.lock();
+        let change = match effect {
+            Effect::Setting(change) => change,
+            other => return asked.others.push(other),
+        };
+        // As with SET, what holds for the session ends what holds for the transaction.
+        let stays = |old: &SettingChange| {
+            !old.name.eq_ignore_ascii_case(&change.name) || (change.local && !old.local)
+        };
+        asked.now.settings.retain(stays);
+        asked.now.settings.push(change);
+        asked.changed();
+    }
+
+    pub fn take(&self) -> Vec<Effect> {
+        let mut asked = self.0.lock();
+        let versions = asked.versions;
+        let Asked { now, others, .. } =
+            std::mem::replace(&mut *asked, Asked { versions, ..Asked::default() });
+        now.settings.into_iter().map(Effect::Setting).chain(others).collect()
+    }
+
+    pub(crate) fn mark(&self) -> Mark {
+        let asked = self.0.lock();
+        Mark { others: asked.others.len(), ..asked.now.clone() }
+    }
+
+    pub(crate) fn back_to(&self, mark: Mark) {
+        self.0.lock().back_to(mark);
+    }
+
+    /// A procedure ends its transaction. What is to happen with the commit is the answer.
+    pub(crate) fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
+        let mut asked = self.0.lock();
+        match ending {
+            Ending::Commit => {
+                asked.now.settings.retain(|change| !change.local);
+                asked.changed();
+                let goes_along =
+                    |effect: &mut Effect| matches!(effect, Effect::Notify { .. } | Effect::Sagas);
+                let announced = asked.others.extract_if(.., goes_along).collect();
+                asked.committed = Mark { others: asked.others.len(), ..asked.now.clone() };
+                announced
+            }
+            Ending::Rollback => {
+                let committed = asked.committed.clone();
+                asked.back_to(committed);
+                vec![]
+            }
+        }
+    }
+}
+
+impl SessionInfo {
+    /// The session as the statement's functions have left it by now.
+    pub(crate) fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+        let (seen, base) = self.changed_from.as_ref().map_or((0, self), |(seen, base)| (*seen, base));
+        let asked = self.effects.0.lock();
+        if asked.now.version == seen {
+            return self.clone();
+        }
+        if asked.now.settings.is_empty() {
+            return base.clone();
+        }
+        let changed = SessionInfo::clone(base).changed(&asked.now.settings, catalog);
+        Arc::new(SessionInfo { changed_from: Some((asked.now.version, base.clone())), ..changed })
+    }
+
+    /// The session after these changes.
+    pub(crate) fn changed(mut self, changes: &[SettingChange], catalog: &CatalogSnapshot) -> SessionInfo {
+        let mut shown = HashMap::clone(&self.settings);
+        let mut live =
+            Live { format: self.format.clone(), lock_timeout: self.lock_timeout, ..Live::default() };
+        for change in changes {
+            take_over(&change.name, &change.value, &mut live, &mut shown);
+            if self.behalf == Behalf::Session {
+                self.become_other(&change.name.to_lowercase(), &change.value, catalog);
+            }
+        }
+        if self.behalf == Behalf::Session {
+            self.superuser = is_superuser(catalog, self.role);
+            let superuser = if self.superuser { "on" } else { "off" };
+            shown.insert("is_superuser".to_owned(), superuser.to_owned());
+        }
+        self.search_path = schemas_of(catalog, &shown, self.role, &self.role_name);
+        (self.format, self.lock_timeout, self.settings) = (live.format, live.lock_timeout, Arc::new(shown));
+        self
+    }
+
+    fn become_other(&mut self, setting: &str, value: &str, catalog: &CatalogSnapshot) {
+        let named = || catalog.role(value).map_or(Oid::NONE, |role| role.oid);
+        match setting {
+            "session_authorization" => {
+                (self.session_role, self.session_role_name) = (named(), value.into());
+                (self.role, self.role_name) = (self.session_role, self.session_role_name.clone());
+            }
+            "role" if value == NONE => {
+                (self.role, self.role_name) = (self.session_role, self.session_role_name.clone());
+            }
+            "role" => (self.role, self.role_name) = (named(), value.into()),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! What `currval` and `lastval` answer, and values of sequences on their way to and from an expression.
+
+use crate::Oid;
+use crate::shared::SequenceState;
+
+/// The values that `nextval` gave to this session.
+#[derive(Debug, Default)]
+pub struct SessionSequences(parking_lot::Mutex<SequenceValues>);
+
+#[derive(Debug, Default)]
+struct SequenceValues {
+    by_sequence: std::collections::HashMap<Oid, i64>,
+    last: Option<Oid>,
+    /// Values fetched for calls of `nextval` that are still to come.
+    fetched: std::collections::HashMap<Oid, std::collections::VecDeque<i64>>,
+    /// What `setval` asked for and the statement has still to store.
+    unstored: Vec<(Oid, SequenceState)>,
+}
+
+impl SessionSequences {
+    pub fn record(&self, sequence: Oid, value: i64) {
+        let mut values = self.0.lock();
+        values.by_sequence.insert(sequence, value);
+        values.last = Some(sequence);
+    }
+
+    /// `currval`; `None`: not yet defined in this session.
+    pub fn current(&self, sequence: Oid) -> Option<i64> {
+        self.0.lock().by_sequence.get(&sequence).copied()
+    }
+
+    /// `lastval`.
+    pub fn last(&self) -> Option<i64> {
+        let values = self.0.lock();
+        values.last.and_then(|sequence| values.by_sequence.get(&sequence).copied())
+    }
+
+    /// `nextval` inside an expression: a value that was fetched for it. `None`: there is none left.
+    pub fn give(&self, sequence: Oid) -> Option<i64> {
+        let value = self.0.lock().fetched.get_mut(&sequence)?.pop_front()?;
+        self.record(sequence, value);
+        Some(value)
+    }
+
+    /// How many values are fetched and not given yet.
+    pub fn fetched(&self, sequence: Oid) -> usize {
+        self.0.lock().fetched.get(&sequence).map_or(0, std::collections::VecDeque::len)
+    }
+
+    pub fn add_fetched(&self, sequence: Oid, values: Vec<i64>) {
+        self.0.lock().fetched.entry(sequence).or_default().extend(values);
+    }
+
+    /// `setval` inside an expression: `currval` answers at once, the statement stores it at its end.
+    pub fn set(&self, sequence: Oid, state: SequenceState) {
+        let mut values = self.0.lock();
+        values.fetched.remove(&sequence);
+        if state.called {
+            values.by_sequence.insert(sequence, state.last);
+        }
+        values.unstored.push((sequence, state));
+    }
+
+    /// Whether the statement has set the sequence and not stored it.
+    pub fn is_unstored(&self, sequence: Oid) -> bool {
+        self.0.lock().unstored.iter().any(|(oid, _)| *oid == sequence)
+    }
+
+    /// What is to be stored, in the order of the calls.
+    pub fn take_unstored(&self) -> Vec<(Oid, SequenceState)> {
+        std::mem::take(&mut self.0.lock().unstored)
+    }
+
+    /// DISCARD SEQUENCES.
+    pub fn clear(&self) {
+        *self.0.lock() = SequenceValues::default();
+    }
+}

@@ -1,0 +1,64 @@
+//! Transactions that end inside of a body.
+
+use crate::exec::access::{ExecContext, MayEnd};
+use crate::exec::write::check_waiting;
+use crate::info::SessionInfo;
+use crate::info::effects::Effect;
+use crate::node::Sagas;
+use crate::shared::Notification;
+use crate::words::Ending;
+use crate::{Result, SqlError, SqlState};
+use rustc_hash::FxHashSet;
+
+/// COMMIT or ROLLBACK in a body: the transaction ends, and the next one begins.
+pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) -> Result<()> {
+    let refused = |message| Err(SqlError::new(SqlState::INVALID_TRANSACTION_TERMINATION, message));
+    match (cx.txn.may_end, ending) {
+        (MayEnd::Yes, _) => {}
+        (MayEnd::No, _) => return refused("invalid transaction termination"),
+        (MayEnd::InSubtransaction, Ending::Commit) => {
+            return refused("cannot commit while a subtransaction is active");
+        }
+        (MayEnd::InSubtransaction, Ending::Rollback) => {
+            return refused("cannot roll back while a subtransaction is active");
+        }
+    }
+    if ending == Ending::Commit {
+        check_waiting(cx, true).await?;
+        if cx.info.temporary_schema(cx.txn.catalog().snapshot()).is_some() {
+            crate::ddl::at_commit(cx).await?;
+        }
+    }
+    cx.info.kept.close_since(0);
+    let effects = cx.info.effects.end_transaction(ending);
+    let ended = cx.txn.begin_next(cx.node, cx.info.database)?;
+    match ending {
+        Ending::Commit => {
+            let _held_off = cx.cancel.hold_off();
+            let (info, sagas) = (cx.info.clone(), cx.node.sagas.clone());
+            ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await
+        }
+        Ending::Rollback => {
+            ended.rollback();
+            Ok(())
+        }
+    }
+}
+
+/// Tells others of a transaction that has committed; the same words once.
+fn announce(effects: Vec<Effect>, info: &SessionInfo, sagas: &Sagas) {
+    let mut sent = FxHashSet::default();
+    for effect in effects {
+        match effect {
+            Effect::Notify { channel, payload } => {
+                if sent.insert((channel.clone(), payload.clone())) {
+                    let notification =
+                        Notification { pid: info.pid, channel: channel.into(), payload: payload.into() };
+                    info.sessions.notify(info.database.0, &notification);
+                }
+            }
+            Effect::Sagas => sagas.ring(),
+            Effect::Setting(_) | Effect::Warning(_) => {}
+        }
+    }
+}

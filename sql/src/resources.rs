@@ -1,0 +1,17 @@
+//! Memory and threads that all statements of a node share.
+//!
+//! - `engine`: DataFusion's runtime and threads; `error` carries SQLSTATEs through it.
+//! - `memory`: the one pool; `columns`: what scans keep in it; `held`: rows that statements keep for later.
+//! - `aside`: where work runs that may compute for long.
+
+pub mod aside;
+pub(crate) mod columns;
+pub(crate) mod engine;
+pub(crate) mod error;
+mod held;
+pub(crate) mod memory;
+
+pub use aside::Aside;
+pub use engine::Engine;
+pub use engine::STACK;
+pub(crate) use held::{HeldBytes, HeldRows, bytes_of};

@@ -1,0 +1,262 @@
+//! DataFusion as this node runs it: one memory pool, one spill directory and one set of threads for all
+//! queries.
+
+use super::aside::Aside;
+use super::error::from_df;
+use super::memory::QueryMemory;
+use crate::{Result, SqlError, SqlState};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::SessionState;
+use datafusion::execution::context::QueryPlanner;
+use datafusion::execution::disk_manager::DiskManagerBuilder;
+use datafusion::execution::memory_pool::MemoryPool;
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::optimizer::Optimizer;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::execution_plan::execute_stream;
+use datafusion::prelude::SessionConfig;
+use futures::StreamExt;
+use parking_lot::Mutex;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::Runtime;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::task::JoinHandle;
+
+/// The least memory that queries together get: below it no sort can even spill.
+const LEAST_MEMORY: usize = 64 << 20;
+/// Memory that a sort keeps back for merging its spilled runs.
+const SORT_RESERVE: usize = 1 << 20;
+
+/// Memory that a query over large tables should find; so many of them run at once.
+const MEMORY_OF_ONE: usize = 64 << 20;
+/// A query that has waited so long for its turn runs anyway: its session may hold locks that others wait for.
+/// Nobody who waits for a lock keeps a turn: queries that lock rows need none, and one whose rows are not
+/// fetched meanwhile gives its own away (`UNREAD`).
+const PATIENCE: Duration = Duration::from_secs(300);
+/// A query whose rows nobody has fetched for so long gives its turn away.
+const UNREAD: Duration = Duration::from_secs(1);
+
+/// Calls of the user's functions that queries may wait for at once: each holds a thread.
+const MOST_CALLS: usize = 8192;
+
+/// How long a query may go on that was told to end.
+const END: Duration = Duration::from_secs(10);
+
+/// Batches that wait for the session to send them.
+const BATCHES_AHEAD: usize = 2;
+
+/// Plans and runs relational queries. One per node.
+pub struct Engine {
+    /// For short queries: their rows come in the order in which the query is written, as far as it tells one.
+    short: SessionState,
+    /// For what runs more than once inside a query, and for queries of which one thread is enough.
+    single: SessionState,
+    /// For queries over large tables.
+    parallel: SessionState,
+    /// Those that may run at once: more would only take memory and processors from each other.
+    turns: Arc<Semaphore>,
+    calls: Semaphore,
+    /// Queries compute, and wait for the disk, on threads of their own: the network's stay free.
+    /// `None` once it has stopped.
+    threads: Mutex<Option<Runtime>>,
+}
+
+/// Makes the planner of a session of DataFusion. The argument plans what runs inside a query more than once.
+pub(crate) type MakePlanner = fn(Option<SessionState>) -> Arc<dyn QueryPlanner + Send + Sync>;
+
+/// How many threads a query gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Threads {
+    /// One, for few rows.
+    Short,
+    One,
+    All,
+}
+
+/// The batches of a running query; dropping it ends the query.
+pub(crate) struct Batches {
+    rows: mpsc::Receiver<DfResult<RecordBatch>>,
+    task: JoinHandle<()>,
+}
+
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Engine")
+    }
+}
+
+impl Engine {
+    /// `memory` bytes for queries, kept columns and what the store holds (`store_holds`). Half of it is for
+    /// the operators of all running queries together; what does not fit spills to the system's temporary
+    /// directory, or fails with 53200.
+    pub(crate) fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
+        let memory = memory.max(LEAST_MEMORY);
+        let runtime = RuntimeEnvBuilder::new()
+            .with_memory_pool(Arc::new(QueryMemory::new(memory, memory / 2)))
+            .with_disk_manager_builder(DiskManagerBuilder::default())
+            .build_arc()
+            .map_err(from_df)?;
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(cores)
+            .thread_name("query")
+            .max_blocking_threads(MOST_CALLS + cores)
+            .thread_stack_size(STACK)
+            .enable_time()
+            .build()
+            .map_err(|e| SqlError::internal(format!("could not start threads for queries: {e}")))?;
+        let single = state(&runtime, 1, None, planner);
+        let mut short = single.clone();
+        short.config_mut().options_mut().optimizer.join_reordering = false;
+        let parallel = state(&runtime, cores, Some(single.clone()), planner);
+        let turns = Arc::new(Semaphore::new((memory / 2 / MEMORY_OF_ONE).max(cores)));
+        Ok(Engine {
+            short,
+            single,
+            parallel,
+            turns,
+            calls: Semaphore::new(MOST_CALLS),
+            threads: Mutex::new(Some(threads)),
+        })
+    }
+
+    /// What plans queries for so many threads.
+    pub(crate) fn session(&self, threads: Threads) -> &SessionState {
+        match threads {
+            Threads::Short => &self.short,
+            Threads::One => &self.single,
+            Threads::All => &self.parallel,
+        }
+    }
+
+    /// The memory that all queries share.
+    pub(super) fn memory_pool(&self) -> &Arc<dyn MemoryPool> {
+        &self.single.runtime_env().memory_pool
+    }
+
+    /// So many bytes are not there for queries now: rows in the store's cache, writes of open transactions, and
+    /// what the process uses beyond its limit.
+    pub(crate) fn others_hold(&self, bytes: usize) {
+        if let Some(memory) = self.memory_pool().downcast_ref::<QueryMemory>() {
+            memory.others_hold(bytes);
+        }
+    }
+
+    /// Ends all queries, and comes back when their threads have left the store.
+    pub(crate) async fn stop(&self) {
+        let Some(threads) = self.threads.lock().take() else { return };
+        let stopped = tokio::task::spawn_blocking(move || threads.shutdown_timeout(END));
+        // It has nothing to answer.
+        let _ = stopped.await;
+    }
+
+    /// To be kept while a thread of a query waits for a function.
+    pub(crate) fn waiting_call(&self) -> Result<SemaphorePermit<'_>> {
+        self.calls.try_acquire().map_err(|_| {
+            let message = "too many queries are waiting for functions that they call";
+            SqlError::new(SqlState::INSUFFICIENT_RESOURCES, message)
+        })
+    }
+
+    /// Starts a query.
+    pub(crate) fn start(&self, plan: Arc<dyn ExecutionPlan>, threads: Threads) -> Result<Batches> {
+        let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
+        let context = self.session(threads).task_ctx();
+        let turns = (threads == Threads::All).then(|| self.turns.clone());
+        let run = async move {
+            let mut turn = match turns {
+                Some(turns) => tokio::time::timeout(PATIENCE, turns.acquire_owned()).await.ok(),
+                None => None,
+            };
+            let mut stream = match execute_stream(plan, context) {
+                Ok(stream) => stream,
+                Err(error) => return drop(sender.send(Err(error)).await),
+            };
+            while let Some(batch) = stream.next().await {
+                let place = match tokio::time::timeout(UNREAD, sender.reserve()).await {
+                    Ok(place) => place,
+                    Err(_) => {
+                        turn = None;
+                        sender.reserve().await
+                    }
+                };
+                let Ok(place) = place else { return };
+                place.send(batch);
+            }
+            drop(turn);
+        };
+        let threads = self.threads.lock();
+        let threads = threads.as_ref().ok_or_else(|| {
+            SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+        })?;
+        Ok(Batches { rows, task: threads.spawn(Aside::new(run)) })
+    }
+}
+
+impl Drop for Engine {
+    /// A runtime may not be dropped on another one's thread, but told to end.
+    fn drop(&mut self) {
+        if let Some(threads) = self.threads.get_mut().take() {
+            threads.shutdown_background();
+        }
+    }
+}
+
+impl Batches {
+    /// The next batch; `None` at the end.
+    pub(crate) async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        match self.rows.recv().await {
+            Some(batch) => batch.map(Some).map_err(from_df),
+            None => match (&mut self.task).await {
+                Err(failed) if failed.is_panic() => {
+                    Err(SqlError::internal("the query ended in a fault of the server"))
+                }
+                _ => Ok(None),
+            },
+        }
+    }
+}
+
+impl Drop for Batches {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// A session of DataFusion over `partitions` partitions. `inner` plans what runs inside the query more
+/// than once.
+fn state(
+    runtime: &Arc<RuntimeEnv>,
+    partitions: usize,
+    inner: Option<SessionState>,
+    planner: MakePlanner,
+) -> SessionState {
+    let mut config = SessionConfig::new().with_target_partitions(partitions);
+    let options = config.options_mut();
+    options.execution.sort_spill_reservation_bytes = SORT_RESERVE;
+    // Names and types are ours; the nullability of a kernel's result is not tracked.
+    options.execution.skip_physical_aggregate_schema_check = true;
+    // Filters that a join or a sort makes while it runs must not outlive the run.
+    let once = inner.is_some();
+    options.optimizer.enable_join_dynamic_filter_pushdown = once;
+    options.optimizer.enable_topk_dynamic_filter_pushdown = once;
+    options.optimizer.enable_aggregate_dynamic_filter_pushdown = once;
+    // Joins keep the order that `lower::order` gave them.
+    let mut rules = Optimizer::new().rules;
+    rules.retain(|rule| rule.name() != "eliminate_cross_join");
+    SessionStateBuilder::new()
+        .with_optimizer_rules(rules)
+        .with_config(config)
+        .with_runtime_env(runtime.clone())
+        .with_analyzer_rules(vec![])
+        .with_query_planner(planner(inner))
+        .build()
+}
+
+/// Bytes of stack that a thread running statements needs. An expression is evaluated on it, about 2.5 KiB a level, and
+/// `bind` lets it get 4,000 levels deep. Memory is used as far as a stack was ever full.
+pub const STACK: usize = 16 << 20;

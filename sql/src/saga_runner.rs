@@ -1,0 +1,297 @@
+//! Drives the sagas of a node: takes up those that are due, each in a task of its own, until they end or have to wait.
+//!
+//! Nothing is kept here that the tables do not have. A saga belongs to the node's start that took it up (`owner`); a new
+//! start frees those of the starts before it. The bell rings when a transaction that started sagas has committed.
+
+mod pool;
+mod site;
+
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::exec::access::ExecContext;
+use crate::node::{Sagas, SqlNode};
+use crate::parse::Isolation;
+use crate::saga::call::{CallError, Caller, Request, Response};
+use crate::saga::definition::Definition;
+use crate::saga::drive::{Lost, drive};
+use crate::saga::functions::definition;
+use crate::saga::log::{self, Claim, Record, Steps};
+use crate::saga::machine::{Direction, Moment, State};
+use crate::shared::Sessions;
+use crate::types::now;
+use crate::{Oid, Result};
+use futures::FutureExt;
+use pool::Pool;
+use site::Site;
+use std::collections::HashSet;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+/// Sagas that are driven at once; the others wait in their table.
+const MOST_DRIVEN: usize = 10_000;
+/// Sagas taken up by one transaction.
+const BATCH: usize = 256;
+/// Calls of other systems at once: each has a socket.
+const MOST_CALLS: usize = 256;
+/// Somebody may have started a saga without ringing: a prepared transaction that has committed.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+const COUNT_EVERY: Duration = Duration::from_secs(10);
+/// A saga that waits longer is left to whoever takes it up then.
+const SHORT: Duration = Duration::from_secs(1);
+/// After trouble with the database itself.
+const PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) struct Runner {
+    pub(super) sagas: Arc<Sagas>,
+    pub(super) pool: Pool,
+    node: Arc<SqlNode>,
+    caller: Arc<dyn Caller>,
+    owner: i64,
+    driven: Arc<Semaphore>,
+    calls: Semaphore,
+}
+
+/// From now on the sagas of the node go on. Their sessions are among `sessions`.
+pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Caller>) {
+    let (node, sessions) = (node.clone(), sessions.clone());
+    tokio::spawn(async move {
+        let owner = loop {
+            match node.next_start().await {
+                Ok(owner) => break owner,
+                Err(_) if node.sagas.is_closing() => return,
+                Err(error) => {
+                    tracing::warn!(%error, "sagas cannot go on yet");
+                    tokio::time::sleep(LOOK_EVERY).await;
+                }
+            }
+        };
+        let runner = Runner {
+            sagas: node.sagas.clone(),
+            pool: Pool::new(node.clone(), sessions),
+            node,
+            caller,
+            owner,
+            driven: Arc::new(Semaphore::new(MOST_DRIVEN)),
+            calls: Semaphore::new(MOST_CALLS),
+        };
+        Arc::new(runner).run().await;
+    });
+}
+
+/// Time from now until then.
+fn until(then: Moment) -> Duration {
+    Duration::from_micros(u64::try_from(then.saturating_sub(now())).unwrap_or(0))
+}
+
+impl Runner {
+    async fn run(self: Arc<Runner>) {
+        let (mut freed, mut counted) = (HashSet::new(), None);
+        while !self.sagas.is_closing() {
+            let mut rest = LOOK_EVERY;
+            let all = self.node.catalog.all().into_iter().map(|catalog| catalog.database);
+            let databases: Vec<Oid> = all.filter(|database| self.has_sagas(*database)).collect();
+            for database in &databases {
+                match self.look(*database, &mut freed).await {
+                    Ok(due) => rest = due.map_or(rest, |due| rest.min(until(due))),
+                    Err(error) if self.sagas.is_closing() => tracing::debug!(%error, "sagas end"),
+                    Err(error) => {
+                        tracing::warn!(%error, "sagas that are due were not taken up");
+                        rest = SHORT;
+                    }
+                }
+            }
+            if counted.is_none_or(|at: Instant| at.elapsed() >= COUNT_EVERY) && !databases.is_empty() {
+                self.count(&databases).await;
+                counted = Some(Instant::now());
+            }
+            if self.pool.sweep() {
+                rest = rest.min(SHORT);
+            }
+            tokio::select! {
+                () = self.sagas.bell.notified() => {}
+                () = self.sagas.closes() => {}
+                () = tokio::time::sleep(rest) => {}
+            }
+        }
+    }
+
+    /// Whether a database is there and has had a saga.
+    fn has_sagas(&self, database: Oid) -> bool {
+        self.node.catalog.snapshot(database).is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some())
+    }
+
+    /// Takes up what is due in a database; when there is more.
+    async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Moment>> {
+        if !freed.contains(&database) {
+            self.ask(database, Question::FreeOrphans).await?;
+            freed.insert(database);
+        }
+        loop {
+            let most = self.driven.available_permits().min(BATCH);
+            if most == 0 {
+                // Who ends then rings.
+                return Ok(None);
+            }
+            let Answer::Claimed(sagas, due) = self.ask(database, Question::Claim(most)).await? else {
+                return Ok(None);
+            };
+            let count = sagas.len();
+            for saga in sagas {
+                let place = self.driven.clone().acquire_owned().await;
+                if let Ok(place) = place {
+                    tokio::spawn(self.clone().keep_driving(database, saga, place));
+                }
+            }
+            if count < most {
+                return Ok(due);
+            }
+        }
+    }
+
+    async fn count(&self, databases: &[Oid]) {
+        let states = [State::Running, State::Compensating, State::Stuck(Direction::Forward)];
+        let mut sums = [0; 3];
+        for database in databases {
+            for (sum, state) in sums.iter_mut().zip(states) {
+                if let Ok(Answer::Count(count)) = self.ask(*database, Question::Count(state)).await {
+                    *sum += count;
+                }
+            }
+        }
+        self.sagas.set_counts(sums);
+    }
+
+    async fn keep_driving(self: Arc<Runner>, database: Oid, saga: i64, place: OwnedSemaphorePermit) {
+        let Ok(_driving) = self.sagas.driving.clone().try_read_owned() else { return };
+        while !self.sagas.is_closing() {
+            let driven = AssertUnwindSafe(self.drive(database, saga)).catch_unwind().await;
+            let driven = driven.unwrap_or_else(|_| {
+                // Nobody else would take it up before the next start.
+                tracing::error!(saga, "the driver of a saga failed");
+                Err(Lost)
+            });
+            let wait = match driven {
+                Ok(None) => break,
+                Ok(Some((then, claim))) if until(then) > SHORT => {
+                    match self.leave(database, claim, then).await {
+                        Ok(true) => {
+                            self.sagas.ring();
+                            break;
+                        }
+                        // A person has stepped in: the log tells what is due now.
+                        Ok(false) => continue,
+                        Err(error) => {
+                            tracing::warn!(%error, saga, "a saga was not left");
+                            SHORT
+                        }
+                    }
+                }
+                Ok(Some((then, _))) => until(then),
+                Err(Lost) => PAUSE,
+            };
+            tokio::select! {
+                () = tokio::time::sleep(wait) => {}
+                () = self.sagas.closes() => {}
+            }
+        }
+        let was_full = self.driven.available_permits() == 0;
+        drop(place);
+        if was_full {
+            self.sagas.ring();
+        }
+    }
+
+    /// Drives a saga as far as it goes now, from what its log says. `None`: it is over, or somebody else's.
+    async fn drive(self: &Arc<Runner>, database: Oid, saga: i64) -> Result<Option<(Moment, Claim)>, Lost> {
+        let read = self.ask(database, Question::Read(saga)).await;
+        if read.is_err() && !self.has_sagas(database) {
+            return Ok(None);
+        }
+        let read = read.map_err(|error| tracing::warn!(%error, saga, "a saga could not be read"));
+        let Answer::Saga(found) = read.map_err(|()| Lost)? else { return Ok(None) };
+        let (definition, record, steps) = *found;
+        let claim = Claim { saga, owner: self.owner, revision: record.revision };
+        let (site, mut log) = Site::new(self.clone(), database, claim, definition.clone(), record, steps);
+        let wakes = drive(&definition.shape, &mut log, &site).await?;
+        Ok(wakes.map(|then| (then, claim)))
+    }
+
+    async fn leave(&self, database: Oid, claim: Claim, then: Moment) -> Result<bool> {
+        let left = self.ask(database, Question::Leave(claim, then)).await?;
+        Ok(matches!(left, Answer::Done))
+    }
+
+    pub(super) async fn turn(&self, database: Oid, claim: &Claim, state: State) -> Result<bool> {
+        let turned = self.ask(database, Question::Turn(*claim, state)).await?;
+        Ok(matches!(turned, Answer::Done))
+    }
+
+    /// Calls another system; a place among the calls is not waited for at the cost of its time.
+    pub(super) async fn call(&self, request: Request, limit: Duration) -> Result<Response, CallError> {
+        let _place = self.calls.acquire().await;
+        let called = tokio::time::timeout(limit, self.caller.post(request)).await;
+        called.unwrap_or_else(|_| {
+            Err(CallError::Unheard(format!("no answer within {} s", limit.as_secs_f64())))
+        })
+    }
+
+    /// One transaction of the server on the tables of a database.
+    async fn ask(&self, database: Oid, question: Question) -> Result<Answer> {
+        let mut lease = self.pool.session(database, Oid::BOOTSTRAP_ROLE).await?;
+        let session = lease.session();
+        let info = session.begin_alone(Isolation::ReadCommitted, "sagas")?;
+        let answer = match session.context(&info) {
+            Ok(mut cx) => self.answer(question, &mut cx).await,
+            Err(error) => Err(error),
+        };
+        session.end_alone(answer).await
+    }
+
+    async fn answer(&self, question: Question, cx: &mut ExecContext<'_>) -> Result<Answer> {
+        let owner = self.owner;
+        Ok(match question {
+            Question::FreeOrphans => log::free_orphans(owner, now(), cx).await.map(|()| Answer::Done)?,
+            Question::Claim(most) => {
+                let claimed = log::claim(owner, most, now(), cx).await?;
+                Answer::Claimed(claimed, log::next_due(cx).await?)
+            }
+            Question::Count(state) => Answer::Count(log::count(state, cx).await?),
+            Question::Read(saga) => match log::read_saga(saga, owner, cx).await? {
+                None => Answer::NotOurs,
+                Some(record) => {
+                    let definition = definition(record.definition, cx).await?;
+                    let steps = log::read_steps(saga, &record, definition.steps.len(), cx).await?;
+                    Answer::Saga(Box::new((definition, record, steps)))
+                }
+            },
+            Question::Leave(claim, then) => done(log::leave(&claim, then, cx).await?),
+            Question::Turn(claim, state) => done(log::turn(&claim, state, now(), cx).await?),
+        })
+    }
+}
+
+fn done(is_ours: bool) -> Answer {
+    if is_ours { Answer::Done } else { Answer::NotOurs }
+}
+
+/// What the runner asks of the tables.
+enum Question {
+    FreeOrphans,
+    /// So many that are due.
+    Claim(usize),
+    Count(State),
+    Read(i64),
+    Leave(Claim, Moment),
+    Turn(Claim, State),
+}
+
+enum Answer {
+    Done,
+    NotOurs,
+    /// With the time when the next one is due.
+    Claimed(Vec<i64>, Option<Moment>),
+    Count(u64),
+    Saga(Box<(Arc<Definition>, Record, Steps)>),
+}

@@ -1,0 +1,94 @@
+//! The sessions in which sagas run: few, since their transactions are short and commit together.
+
+use crate::node::SqlNode;
+use crate::session::Session;
+use crate::shared::Sessions;
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+/// Transactions at once. More would not be faster: these many share an fsync.
+const MOST_SESSIONS: usize = 32;
+/// An unused session stands in the way of who wants to drop its database.
+const LONGEST_REST: Duration = Duration::from_secs(2);
+
+pub(crate) struct Pool {
+    node: Arc<SqlNode>,
+    sessions: Arc<Sessions>,
+    places: Arc<Semaphore>,
+    resting: Mutex<Vec<Resting>>,
+}
+
+struct Resting {
+    database: Oid,
+    role: Oid,
+    /// The version of its settings when it was new.
+    settings: u64,
+    session: Session,
+    since: Instant,
+}
+
+/// A session of the pool; it goes back there when this is dropped.
+pub(super) struct Lease<'p> {
+    pool: &'p Pool,
+    /// There until the drop.
+    rested: Option<Resting>,
+    _place: OwnedSemaphorePermit,
+}
+
+impl Pool {
+    pub(super) fn new(node: Arc<SqlNode>, sessions: Arc<Sessions>) -> Pool {
+        let places = Arc::new(Semaphore::new(MOST_SESSIONS));
+        Pool { node, sessions, places, resting: Mutex::default() }
+    }
+
+    /// A session of a role in a database, with nothing in it from before.
+    pub(super) async fn session(&self, database: Oid, role: Oid) -> Result<Lease<'_>> {
+        let place = self.places.clone().acquire_owned().await.map_err(|_| {
+            SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+        })?;
+        let known = {
+            let mut resting = self.resting.lock();
+            let found = resting.iter().rposition(|known| known.database == database && known.role == role);
+            found.map(|at| resting.swap_remove(at))
+        };
+        let rested = match known {
+            Some(known) => known,
+            None => {
+                let session = Session::of_role(&self.node, &self.sessions, database, role)?;
+                let settings = session.settings().live().version;
+                Resting { database, role, settings, session, since: Instant::now() }
+            }
+        };
+        Ok(Lease { pool: self, rested: Some(rested), _place: place })
+    }
+
+    /// Ends the sessions that nobody has used for a while; whether there are others.
+    pub(super) fn sweep(&self) -> bool {
+        let mut resting = self.resting.lock();
+        resting.retain(|known| known.since.elapsed() < LONGEST_REST);
+        !resting.is_empty()
+    }
+}
+
+impl Lease<'_> {
+    pub(super) fn session(&mut self) -> &mut Session {
+        &mut self.rested.as_mut().expect("there until the drop").session
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        let Some(mut rested) = self.rested.take() else { return };
+        if rested.session.is_reusable(rested.settings) {
+            rested.since = Instant::now();
+            self.pool.resting.lock().push(rested);
+        } else {
+            // Its temporary tables go with it.
+            tokio::spawn(async move { rested.session.close().await });
+        }
+    }
+}

@@ -1,0 +1,355 @@
+//! Where sagas really happen: their steps run in transactions of the role that started them, and say what they say to
+//! other systems through the server's client.
+
+use super::Runner;
+use crate::exec::access::{ExecContext, run_inner};
+use crate::info::{RunningStep, SessionInfo};
+use crate::parse::Isolation;
+use crate::privilege::object::require_schema;
+use crate::saga::call::{CallError, Request, Response};
+use crate::saga::definition::{Definition, Statement};
+use crate::saga::drive::{Lost, Place, Report, Trouble};
+use crate::saga::log::{self, Claim, Line, Record, Steps};
+use crate::saga::machine::{Direction, Entry, Failure, Kind, Log, Moment, State, Task};
+use crate::saga::store::as_server;
+use crate::saga::values::{Answer, Values};
+use crate::types::now;
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A transaction that meets another one runs again at once, so often.
+const MOST_CONFLICTS: u32 = 20;
+/// For transactions that only write to the log.
+const LOG_TIMEOUT: Duration = Duration::from_secs(30);
+/// Of an answer's body, for the error.
+const SHOWN_BODY: usize = 200;
+
+/// One saga, while this node drives it.
+pub(super) struct Site {
+    runner: Arc<Runner>,
+    database: Oid,
+    claim: Claim,
+    definition: Arc<Definition>,
+    role: Oid,
+    token: String,
+    args: Vec<Value>,
+    memory: Mutex<Memory>,
+}
+
+/// What the steps have left, as the log has it.
+struct Memory {
+    answers: Vec<Option<Answer>>,
+    requests: Vec<(Task, String)>,
+}
+
+/// A line of the log, and what commits together with it.
+struct Write<'w> {
+    task: Task,
+    entry: Entry,
+    /// When the attempt began.
+    began: Moment,
+    work: Work<'w>,
+    /// The saga's state from then on.
+    then: Option<State>,
+}
+
+/// What a transaction does beside its writes to the log.
+enum Work<'w> {
+    /// Runs the step.
+    Step,
+    /// Finds out what a call says.
+    Request,
+    Nothing(Option<&'w Report>),
+}
+
+impl Site {
+    pub(super) fn new(
+        runner: Arc<Runner>,
+        database: Oid,
+        claim: Claim,
+        definition: Arc<Definition>,
+        record: Record,
+        steps: Steps,
+    ) -> (Site, Log) {
+        let memory = Mutex::new(Memory { answers: steps.answers, requests: steps.requests });
+        let Record { token, args, role, .. } = record;
+        (Site { runner, database, claim, definition, role, token, args, memory }, steps.log)
+    }
+
+    /// The same for every attempt at a step, and for no other one.
+    fn key(&self, task: Task) -> String {
+        let direction = if task.direction == Direction::Forward { "do" } else { "compensate" };
+        let step = &self.definition.steps[task.step].name;
+        let hash = Sha256::digest(format!("{}\n{step}\n{direction}", self.token));
+        hash[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    fn shown(&self, task: Task) -> String {
+        let what = if task.direction == Direction::Forward { "" } else { "compensation of " };
+        let step = &self.definition.steps[task.step].name;
+        format!("saga {} {}: {what}{step}", self.definition.name, self.claim.saga)
+    }
+
+    /// The session for the statement of a step: names mean what they meant when the saga was made.
+    fn info_of(&self, task: Task, session: &SessionInfo) -> Arc<SessionInfo> {
+        let catalog = &session.catalog;
+        let may_use =
+            |schema: &Oid| require_schema(catalog, session.role, *schema, Privileges::USAGE).is_ok();
+        let schemas = self.definition.types.schemas.iter();
+        Arc::new(SessionInfo {
+            search_path: schemas.filter_map(|name| catalog.schema(name)).filter(may_use).collect(),
+            saga: Some(Arc::new(RunningStep { saga: self.claim.saga, key: self.key(task) })),
+            ..SessionInfo::clone(session)
+        })
+    }
+
+    /// Runs a statement of a step; the row that it gives.
+    async fn ask(&self, task: Task, cx: &mut ExecContext<'_>) -> Result<Option<Answer>> {
+        let statement = self.definition.statement(task)?;
+        let values = self.params(statement, cx)?;
+        let answered =
+            run_inner(&self.definition.plans, &statement.text, statement.params(), values, cx).await?;
+        let Some(columns) = answered.columns else { return Ok(None) };
+        let is_call = self.definition.shape.kind(task) == Kind::Call;
+        if task.direction == Direction::Back && !is_call {
+            return Ok(None);
+        }
+        let wrong = |code, message: &str| Err(SqlError::new(code, message));
+        let row = match &answered.rows[..] {
+            [row] => row,
+            [] => return wrong(SqlState::NO_DATA_FOUND, "the step's statement returned no row"),
+            _ => return wrong(SqlState::TOO_MANY_ROWS, "the step's statement returned more than one row"),
+        };
+        let columns: Vec<_> = columns.iter().map(|column| (column.name.clone(), column.ty.oid)).collect();
+        let values = Values::new(cx.info, cx.txn.catalog().snapshot());
+        if !is_call {
+            return Ok(Some(values.answer(&columns, row)));
+        }
+        let names = ["target", "path", "body"].map(str::to_owned).into_iter();
+        let columns: Vec<_> = names.zip(columns).map(|(name, (_, ty))| (name, ty)).collect();
+        Ok(Some(values.answer(&columns, row)))
+    }
+
+    fn params(&self, statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<crate::types::Datum>> {
+        let answers = self.memory.lock().answers.clone();
+        let values = Values::new(cx.info, cx.txn.catalog().snapshot());
+        values.params(statement, &self.definition.types.columns, &self.args, &answers)
+    }
+
+    /// What happens in one transaction. `None`: the saga is not ours any more.
+    async fn body(&self, write: &Write<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Option<Answer>>> {
+        let Write { task, entry, began, work, then } = write;
+        let (task, entry, began, server) = (*task, *entry, *began, as_server(cx.info));
+        if !log::hold(&self.claim, &mut cx.with_info(&server)).await? {
+            return Ok(None);
+        }
+        let answer = match work {
+            Work::Nothing(_) => None,
+            Work::Step | Work::Request => {
+                let own = self.info_of(task, cx.info);
+                self.ask(task, &mut cx.with_info(&own)).await?
+            }
+        };
+        let text = answer.as_ref().map(|answer| Value::Object(answer.clone()).to_string());
+        let (request, report) = match work {
+            Work::Step => (None, Some(Report::Answer(text))),
+            Work::Request => (text, None),
+            Work::Nothing(report) => (None, report.cloned()),
+        };
+        let name = &*self.definition.steps[task.step].name;
+        let (request, report) = (request.as_deref(), report.as_ref());
+        let line = Line { task, name, entry, request, report, began, now: now() };
+        let cx = &mut cx.with_info(&server);
+        log::write(&self.claim, &line, cx).await?;
+        if let Some(state) = then
+            && !log::turn(&self.claim, *state, now(), cx).await?
+        {
+            // What the step did must not stay.
+            return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, "the saga is somebody else's"));
+        }
+        Ok(Some(answer))
+    }
+
+    async fn transaction(&self, write: Write<'_>) -> Result<Option<Option<Answer>>> {
+        let (role, isolation, limit) = match write.work {
+            Work::Nothing(_) => (Oid::BOOTSTRAP_ROLE, Isolation::ReadCommitted, LOG_TIMEOUT),
+            _ => (self.role, self.definition.isolation, self.definition.steps[write.task.step].timeout),
+        };
+        let mut conflicts = 0;
+        loop {
+            let mut lease = self.runner.pool.session(self.database, role).await?;
+            let session = lease.session();
+            let info = session.begin_alone(isolation, &self.shown(write.task))?;
+            let handle = session.handle().clone();
+            let done = match session.context(&info) {
+                Ok(mut cx) => {
+                    let body = pin!(self.body(&write, &mut cx));
+                    let body = pin!(handle.or_interrupt(body));
+                    tokio::time::timeout(limit, body).await.unwrap_or_else(|_| {
+                        let message = "canceling statement due to statement timeout";
+                        Err(SqlError::new(SqlState::QUERY_CANCELED, message))
+                    })
+                }
+                Err(error) => Err(error),
+            };
+            let ended = session.end_alone(done.flatten()).await;
+            drop(lease);
+            match ended {
+                Err(error) if is_conflict(&error) && conflicts < MOST_CONFLICTS => {
+                    conflicts += 1;
+                    let pause = rand::random_range(0..1_u64 << conflicts.min(7));
+                    tokio::time::sleep(Duration::from_millis(pause)).await;
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    fn count_end(&self, state: Option<State>) {
+        if let Some(state) = state {
+            match state {
+                State::Completed => self.runner.sagas.count_completed(),
+                State::Compensated => self.runner.sagas.count_compensated(),
+                State::Running | State::Compensating | State::Stuck(_) => {}
+            }
+        }
+    }
+}
+
+/// Whether a transaction may succeed when it runs again at once.
+fn is_conflict(error: &SqlError) -> bool {
+    matches!(error.code(), SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED)
+}
+
+/// What an error of a step's transaction means. Where the server itself is in trouble nobody knows whether the
+/// transaction has committed: the log will tell.
+fn trouble(error: &SqlError) -> Trouble {
+    let is_unknown = matches!(
+        error.code(),
+        SqlState::SYSTEM_ERROR
+            | SqlState::STATEMENT_COMPLETION_UNKNOWN
+            | SqlState::ADMIN_SHUTDOWN
+            | SqlState::DISK_FULL
+            | SqlState::DATA_CORRUPTED
+    );
+    if is_unknown {
+        tracing::warn!(%error, "a saga pauses");
+        return Trouble::Lost;
+    }
+    // Conflicts, want of resources, cancellations and locks pass; what the step itself got wrong does not.
+    let passes = matches!(error.code().class(), "40" | "53" | "55" | "57" | "58");
+    let message = match &error.fields().detail {
+        Some(detail) => format!("{} {} ({detail})", error.code().code(), error.message()),
+        None => format!("{} {}", error.code().code(), error.message()),
+    };
+    Trouble::Failed(Failure { message, is_final: !passes, is_uncertain: false })
+}
+
+impl Place for Site {
+    fn now(&self) -> Moment {
+        now()
+    }
+
+    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), Trouble> {
+        let ran = self.transaction(Write { task, entry: done, began: now(), work: Work::Step, then }).await;
+        let ran = ran.map_err(|error| trouble(&error))?;
+        let answer = ran.ok_or(Trouble::Lost)?;
+        if task.direction == Direction::Forward {
+            self.memory.lock().answers[task.step] = answer;
+        }
+        self.count_end(then);
+        Ok(())
+    }
+
+    async fn begin(&self, task: Task, begun: Entry) -> Result<(), Trouble> {
+        let is_known = self.memory.lock().requests.iter().any(|(known, _)| *known == task);
+        let work = if is_known { Work::Nothing(None) } else { Work::Request };
+        let began = self.transaction(Write { task, entry: begun, began: now(), work, then: None }).await;
+        let began = began.map_err(|error| trouble(&error))?;
+        if let Some(request) = began.ok_or(Trouble::Lost)? {
+            self.memory.lock().requests.push((task, Value::Object(request).to_string()));
+        }
+        Ok(())
+    }
+
+    async fn call(&self, task: Task) -> Result<Option<String>, Trouble> {
+        let known = self.memory.lock().requests.iter().find(|(known, _)| *known == task).cloned();
+        let request = known.and_then(|(_, request)| serde_json::from_str::<Answer>(&request).ok());
+        let request = request.ok_or(Trouble::Lost)?;
+        let field = |name| request.get(name).and_then(Value::as_str).map(str::to_owned);
+        let (Some(target), Some(path)) = (field("target"), field("path")) else {
+            let message = "22004 target and path of http_post must not be null".to_owned();
+            return Err(Trouble::Failed(Failure { message, is_final: true, is_uncertain: false }));
+        };
+        let request = Request { target, path, body: field("body"), key: self.key(task) };
+        let limit = self.definition.steps[task.step].timeout;
+        let answered = tokio::select! {
+            answered = self.runner.call(request, limit) => answered,
+            () = self.runner.sagas.closes() => return Err(Trouble::Lost),
+        };
+        answer_of(answered).map_err(Trouble::Failed)
+    }
+
+    async fn note(
+        &self,
+        task: Task,
+        entry: Entry,
+        began: Moment,
+        report: Report,
+        then: Option<State>,
+    ) -> Result<(), Lost> {
+        let work = Work::Nothing(Some(&report));
+        let noted = self.transaction(Write { task, entry, began, work, then }).await;
+        let noted = noted.map_err(|error| tracing::warn!(%error, "the log of a saga could not be written"));
+        noted.map_err(|()| Lost)?.ok_or(Lost)?;
+        if let (Report::Answer(Some(answer)), Direction::Forward) = (&report, task.direction) {
+            self.memory.lock().answers[task.step] = serde_json::from_str(answer).ok();
+        }
+        self.count_end(then);
+        Ok(())
+    }
+
+    async fn turn(&self, state: State) -> Result<(), Lost> {
+        let turned = self.runner.turn(self.database, &self.claim, state).await;
+        match turned {
+            Ok(true) => {
+                self.count_end(Some(state));
+                Ok(())
+            }
+            Ok(false) => Err(Lost),
+            Err(error) => {
+                tracing::warn!(%error, "the state of a saga could not be written");
+                Err(Lost)
+            }
+        }
+    }
+}
+
+/// What an answer means for the step.
+fn answer_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
+    let failure = |message, is_final, is_uncertain| Failure { message, is_final, is_uncertain };
+    let response = answered.map_err(|error| match error {
+        CallError::Refused(message) => failure(message, true, false),
+        CallError::NotSent(message) => failure(message, false, false),
+        CallError::Unheard(message) => failure(message, false, true),
+    })?;
+    let status = response.status;
+    if (200..300).contains(&status) {
+        let body = serde_json::from_str::<Value>(&response.body).ok().map(|_| response.body);
+        return Ok(Some(json!({ "status": status.to_string(), "body": body }).to_string()));
+    }
+    let body: String = response.body.chars().take(SHOWN_BODY).collect();
+    let message = format!("status {status} {body}").trim_end().to_owned();
+    Err(match status {
+        // Later, without having done anything.
+        425 | 429 => failure(message, false, false),
+        408 | 500.. => failure(message, false, true),
+        _ => failure(message, true, false),
+    })
+}

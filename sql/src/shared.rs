@@ -1,0 +1,44 @@
+//! What the sessions of a node know of each other. Nothing here runs a statement.
+//!
+//! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
+//! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
+//! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
+
+pub mod activity;
+pub(crate) mod counter;
+mod exports;
+pub mod hub;
+pub(crate) mod jobs;
+pub(crate) mod notification;
+mod prepared;
+mod sequence;
+mod xids;
+
+pub use activity::Phase;
+pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
+pub use hub::{SessionHandle, Sessions};
+pub use jobs::Jobs;
+pub use jobs::record::{JobKind, JobRecord, JobState};
+pub use notification::Notification;
+pub(crate) use notification::check_notification;
+pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
+pub(crate) use sequence::check_bounds;
+pub use sequence::{SequenceState, Sequences};
+pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
+
+use std::sync::Arc;
+use txn::TxnDb;
+
+/// The part of the node that functions and system views may look at.
+pub struct NodeView {
+    pub db: Arc<TxnDb>,
+    pub xids: Arc<Xids>,
+    pub exported: ExportedSnapshots,
+    pub jobs: Arc<Jobs>,
+}
+
+impl std::fmt::Debug for NodeView {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NodeView")
+    }
+}

@@ -1,0 +1,279 @@
+//! Prepared transactions: they belong to no session, and survive restarts.
+//!
+//! A prepared transaction lives here with its locks, and its image lies in rows of its own
+//! (`catalog::store::prepared_key`), written in one transaction before PREPARE TRANSACTION answers. COMMIT
+//! PREPARED deletes those rows in the transaction itself, so that both happen or neither; when it fails, the
+//! transaction is there as before, and has held its locks all the time. Both go on to their end when the client
+//! goes away. A restart brings back what has rows, before the first session begins.
+
+use super::{RunningXid, XidStatus};
+use crate::catalog::store::{prepared_key, prepared_span};
+use crate::words::Ending;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::engine::Direction;
+use txn::{KvBlock, Transaction, TxnDb, TxnOptions};
+
+/// Prepared transactions that a node keeps; each holds its locks for as long as it likes.
+const MOST_PREPARED: usize = 1000;
+/// The longest identifier, as PostgreSQL has it.
+const LONGEST_NAME: usize = 199;
+/// Bytes of an image in one row.
+const CHUNK: usize = 1 << 20;
+
+/// What `pg_prepared_xacts` shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PreparedInfo {
+    pub gid: String,
+    /// Stands for the transaction number.
+    pub number: u32,
+    /// Microseconds since 2000-01-01 UTC.
+    pub at: i64,
+    pub owner: Oid,
+    pub database: Oid,
+}
+
+struct Entry {
+    info: PreparedInfo,
+    /// `false` while it is being prepared.
+    stored: bool,
+    /// Away while it is being prepared or finished.
+    txn: Option<Transaction>,
+    /// Its number runs on. After a restart nobody remembers it.
+    xid: Option<RunningXid>,
+}
+
+/// The prepared transactions of a node.
+#[derive(Default)]
+pub struct PreparedTransactions {
+    all: Mutex<BTreeMap<String, Entry>>,
+}
+
+impl PreparedTransactions {
+    /// Brings back what was prepared before the node stopped. To be called before sessions begin.
+    pub async fn load(db: &Arc<TxnDb>) -> Result<PreparedTransactions> {
+        let mut images: Vec<(PreparedInfo, Vec<u8>)> = vec![];
+        let mut scan = db.view(db.snapshot_ts()).scan(prepared_span(), Direction::Forward);
+        let mut block = KvBlock::default();
+        while scan.next_block(16, CHUNK, &mut block).await.map_err(txn_error)? {
+            for (_, value) in block.iter() {
+                match value.split_first() {
+                    Some((0, info)) => images.push((serde_json::from_slice(info).map_err(damaged)?, vec![])),
+                    Some((_, part)) => match images.last_mut() {
+                        Some((_, image)) => image.extend_from_slice(part),
+                        None => return Err(damaged("a part without its beginning")),
+                    },
+                    None => return Err(damaged("an empty row")),
+                }
+            }
+        }
+        let prepared = PreparedTransactions::default();
+        for (info, image) in images {
+            let txn = db.restore(&image).map_err(txn_error)?;
+            prepared
+                .all
+                .lock()
+                .insert(info.gid.clone(), Entry { info, stored: true, txn: Some(txn), xid: None });
+        }
+        Ok(prepared)
+    }
+
+    pub fn list(&self) -> Vec<PreparedInfo> {
+        self.all.lock().values().filter(|entry| entry.stored).map(|entry| entry.info.clone()).collect()
+    }
+
+    /// Stores a transaction under its name. On an error it is rolled back.
+    pub async fn prepare(
+        self: &Arc<Self>,
+        db: &Arc<TxnDb>,
+        info: PreparedInfo,
+        txn: Transaction,
+        xid: Option<RunningXid>,
+    ) -> Result<()> {
+        self.reserve(&info)?;
+        let (all, db) = (self.clone(), db.clone());
+        to_the_end(async move { all.keep(&db, info, txn, xid).await }).await
+    }
+
+    async fn keep(
+        &self,
+        db: &Arc<TxnDb>,
+        info: PreparedInfo,
+        mut txn: Transaction,
+        xid: Option<RunningXid>,
+    ) -> Result<()> {
+        let gid = info.gid.clone();
+        let stored = async {
+            txn.verify().await.map_err(txn_error)?;
+            txn.detach();
+            store(db, &info, &txn.image()).await
+        };
+        let stored = stored.await;
+        let mut all = self.all.lock();
+        match stored {
+            Ok(()) => {
+                if let Some(entry) = all.get_mut(&gid) {
+                    (entry.stored, entry.txn, entry.xid) = (true, Some(txn), xid);
+                }
+                Ok(())
+            }
+            Err(error) => {
+                all.remove(&gid);
+                Err(error)
+            }
+        }
+    }
+
+    fn reserve(&self, info: &PreparedInfo) -> Result<()> {
+        let gid = &info.gid;
+        if gid.len() > LONGEST_NAME {
+            let message = format!("transaction identifier \"{gid}\" is too long");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        let mut all = self.all.lock();
+        if all.contains_key(gid) {
+            let message = format!("transaction identifier \"{gid}\" is already in use");
+            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+        }
+        if all.len() >= MOST_PREPARED {
+            let error =
+                SqlError::new(SqlState::OUT_OF_MEMORY, "maximum number of prepared transactions reached");
+            return Err(
+                error.with_hint(format!("Increase max_prepared_transactions (currently {MOST_PREPARED})."))
+            );
+        }
+        all.insert(gid.clone(), Entry { info: info.clone(), stored: false, txn: None, xid: None });
+        Ok(())
+    }
+
+    /// Ends a prepared transaction. On an error it is there as before.
+    pub async fn finish(
+        self: &Arc<Self>,
+        db: &Arc<TxnDb>,
+        gid: &str,
+        ending: Ending,
+        may: Finisher,
+    ) -> Result<()> {
+        let (txn, xid) = self.take(gid, may)?;
+        let (all, db, gid) = (self.clone(), db.clone(), gid.to_owned());
+        to_the_end(async move { all.end(&db, &gid, ending, txn, xid).await }).await
+    }
+
+    async fn end(
+        &self,
+        db: &Arc<TxnDb>,
+        gid: &str,
+        ending: Ending,
+        mut txn: Transaction,
+        xid: Option<RunningXid>,
+    ) -> Result<()> {
+        let outcome = match (is_stored(db, gid).await, ending) {
+            (Err(error), _) => Err(error),
+            // A commit that nobody has heard the end of.
+            (Ok(false), Ending::Commit) => Ok(()),
+            (Ok(false), Ending::Rollback) => {
+                self.all.lock().remove(gid);
+                return Err(unknown(gid));
+            }
+            (Ok(true), Ending::Commit) => commit(&mut txn, gid).await,
+            (Ok(true), Ending::Rollback) => forget(db, &txn, gid).await,
+        };
+        let mut all = self.all.lock();
+        match outcome {
+            Ok(()) => {
+                all.remove(gid);
+                if let (Some(xid), Ending::Commit) = (xid, ending) {
+                    xid.ends(XidStatus::Committed);
+                }
+                Ok(())
+            }
+            Err(error) => {
+                if let Some(entry) = all.get_mut(gid) {
+                    (entry.txn, entry.xid) = (Some(txn), xid);
+                }
+                Err(txn_error(error))
+            }
+        }
+    }
+
+    fn take(&self, gid: &str, may: Finisher) -> Result<(Transaction, Option<RunningXid>)> {
+        let mut all = self.all.lock();
+        let entry = all.get_mut(gid).ok_or_else(|| unknown(gid))?;
+        if entry.txn.is_none() {
+            let message = format!("prepared transaction with identifier \"{gid}\" is busy");
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
+        if !may.superuser && may.role != entry.info.owner {
+            let message = "permission denied to finish prepared transaction";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+                .with_hint("Must be superuser or the user that prepared the transaction."));
+        }
+        if may.database != entry.info.database {
+            let message = "prepared transaction belongs to another database";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                .with_hint("Connect to the database where the transaction was prepared to finish it."));
+        }
+        let txn = entry.txn.take().expect("just seen");
+        Ok((txn, entry.xid.take()))
+    }
+}
+
+/// Runs `work` to its end, whoever stops waiting for it.
+async fn to_the_end(work: impl Future<Output = Result<()>> + Send + 'static) -> Result<()> {
+    tokio::spawn(work).await.map_err(|failed| SqlError::internal(failed.to_string()))?
+}
+
+fn unknown(gid: &str) -> SqlError {
+    let message = format!("prepared transaction with identifier \"{gid}\" does not exist");
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+}
+
+async fn is_stored(db: &Arc<TxnDb>, gid: &str) -> txn::Result<bool> {
+    Ok(db.begin(TxnOptions::default()).get_latest(&prepared_key(gid, 0)).await?.is_some())
+}
+
+/// The keys of the rows of a transaction with this image.
+fn rows(gid: &str, image: &[u8]) -> impl Iterator<Item = txn::Key> {
+    (0..=image.len().div_ceil(CHUNK) as u32).map(move |part| prepared_key(gid, part))
+}
+
+async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
+    let image = txn.image();
+    rows(gid, &image).for_each(|key| txn.delete(key));
+    txn.commit_detached(&image).await.map(drop)
+}
+
+async fn forget(db: &Arc<TxnDb>, txn: &Transaction, gid: &str) -> txn::Result<()> {
+    let mut forget = db.begin(TxnOptions::default());
+    rows(gid, &txn.image()).for_each(|key| forget.delete(key));
+    forget.commit().await.map(drop)
+}
+
+/// Who wants to end a prepared transaction, and where.
+#[derive(Clone, Copy, Debug)]
+pub struct Finisher {
+    pub role: Oid,
+    pub superuser: bool,
+    pub database: Oid,
+}
+
+/// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the image`.
+async fn store(db: &Arc<TxnDb>, info: &PreparedInfo, image: &[u8]) -> Result<()> {
+    let mut txn = db.begin(TxnOptions::default());
+    let mut first = vec![0];
+    serde_json::to_writer(&mut first, info).map_err(|e| SqlError::internal(e.to_string()))?;
+    txn.put(prepared_key(&info.gid, 0), first.into());
+    for (at, part) in image.chunks(CHUNK).enumerate() {
+        let row = [&[1], part].concat();
+        txn.put(prepared_key(&info.gid, at as u32 + 1), row.into());
+        txn.spill_if_needed().await.map_err(txn_error)?;
+    }
+    txn.commit().await.map(drop).map_err(txn_error)
+}
+
+fn damaged(what: impl std::fmt::Display) -> SqlError {
+    SqlError::new(SqlState::DATA_CORRUPTED, format!("prepared transaction: {what}"))
+}

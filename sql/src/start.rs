@@ -1,0 +1,16 @@
+//! Puts the layers of a node together.
+
+use crate::exec::batch;
+use crate::node::{SqlNode, SqlOptions};
+use crate::resources::Engine;
+use crate::{Result, jobs};
+use std::sync::Arc;
+use txn::TxnDb;
+
+/// Opens the SQL layer over a store, and lets the jobs go on that were under way when the node stopped.
+pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> {
+    let engine = Engine::new(options.memory_bytes, batch::planner)?;
+    let node = SqlNode::load(db, options, engine).await?;
+    jobs::start(&node);
+    Ok(node)
+}

@@ -1,0 +1,79 @@
+//! Other sessions: cancelled and ended from SQL, and what this one's client is.
+
+use super::{SystemContext, Table};
+use crate::cancel::CancelReason;
+use crate::info::effects::Effect;
+use crate::kernels::args::int4;
+use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
+use crate::shared::SessionHandle;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+pub(super) const TABLE: Table = &[
+    ("pg_cancel_backend", cancel),
+    ("pg_conf_load_time", |cx, _| Ok(Datum::Timestamp(cx.session.sessions.configured_at()))),
+    ("pg_postmaster_start_time", |cx, _| Ok(Datum::Timestamp(cx.session.sessions.started()))),
+    ("pg_reload_conf", reload),
+    ("pg_safe_snapshot_blocking_pids", |_, _| Ok(Datum::array(Oid::INT4, vec![]))),
+    ("pg_terminate_backend", terminate),
+];
+
+struct Words {
+    superuser: &'static str,
+    member: &'static str,
+}
+
+/// The session, when the role may signal it; `None`, with a warning, when there is none.
+fn target(cx: &SystemContext<'_>, args: &[Datum], words: &Words) -> Result<Option<Arc<SessionHandle>>> {
+    let pid = int4(&args[0])?;
+    let Some(handle) = cx.session.sessions.find(pid) else {
+        let message = format!("PID {pid} is not a PostgreSQL server process");
+        cx.session.effects.ask(Effect::Warning(SqlError::new(SqlState::WARNING, message)));
+        return Ok(None);
+    };
+    let (own, other) = (cx.session.role, handle.role());
+    let denied = |message: &str| Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    if is_superuser(cx.catalog, other) && !cx.session.superuser {
+        return denied(words.superuser);
+    }
+    if !has_rights_of(cx.catalog, own, other) && !has_rights_of(cx.catalog, own, SIGNAL_BACKEND) {
+        return denied(words.member);
+    }
+    Ok(Some(handle))
+}
+
+/// The server reads its configuration soon after; what it makes of it stands in its log.
+fn reload(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    if !cx.session.superuser {
+        let message = "permission denied for function pg_reload_conf";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    cx.session.sessions.ask_reload();
+    Ok(Datum::Bool(true))
+}
+
+fn cancel(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let words = Words {
+        superuser: "must be a superuser to cancel superuser query",
+        member: "must be a member of the role whose query is being canceled or member of pg_signal_backend",
+    };
+    let found = target(cx, args, &words)?;
+    if let Some(handle) = &found {
+        handle.interrupt(CancelReason::UserRequest);
+    }
+    Ok(Datum::Bool(found.is_some()))
+}
+
+/// The session ends by itself soon after; its end is not waited for.
+fn terminate(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let words = Words {
+        superuser: "must be a superuser to terminate superuser process",
+        member: "must be a member of the role whose process is being terminated or member of pg_signal_backend",
+    };
+    let found = target(cx, args, &words)?;
+    if let Some(handle) = &found {
+        handle.terminate();
+    }
+    Ok(Datum::Bool(found.is_some()))
+}

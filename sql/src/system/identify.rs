@@ -1,0 +1,136 @@
+//! `pg_identify_object`: an object's kind, schema, name and identity, whatever the search path is.
+
+use super::objects::{describe, part_of};
+use super::{SystemContext, int4, oid};
+use crate::bind::Names;
+use crate::catalog::builtin::value::optional;
+use crate::oid::derived;
+use crate::pgcatalog::cast::PG_CAST;
+use crate::pgcatalog::collation::PG_COLLATION;
+use crate::pgcatalog::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
+use crate::pgcatalog::depend::PG_ATTRDEF;
+use crate::pgcatalog::extension::PG_EXTENSION;
+use crate::pgcatalog::relation::PG_CLASS;
+use crate::pgcatalog::types;
+use crate::quote::quote_identifier;
+use crate::registry::{ProcKind, Registry};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+
+struct Identified {
+    kind: String,
+    schema: Option<String>,
+    /// Only where it is enough to find the object in its schema.
+    name: Option<String>,
+    identity: String,
+}
+
+pub(super) fn identify_object(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let mut session = cx.session.clone();
+    session.search_path = [].into();
+    let names = Names { catalog: cx.catalog, session: &session };
+    let (class, object, column) = (oid(args, 0)?, oid(args, 1)?, int4(args, 2)?);
+    let Some(described) = describe(&names, class, object, column) else {
+        return Ok(Datum::record(vec![(Oid::TEXT, Datum::Null); 4]));
+    };
+    let found = whole(&names, class, object, column).or_else(|| part(&names, class, object));
+    let found = found.ok_or_else(|| SqlError::not_built(format!("pg_identify_object of {described}")))?;
+    let [schema, name] = [found.schema, found.name].map(|name| name.as_deref().map(quote_identifier));
+    let fields = [Some(found.kind), schema, name, Some(found.identity)];
+    Ok(Datum::record(fields.map(|field| (Oid::TEXT, optional(field))).to_vec()))
+}
+
+fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Identified> {
+    let described = describe(names, class, object, 0)?;
+    let (word, shown) = described.split_once(' ')?;
+    let new = |kind: &str, schema: Option<&str>, name: Option<&str>, identity: &str| {
+        let [schema, name] = [schema, name].map(|text| text.map(str::to_owned));
+        Some(Identified { kind: kind.to_owned(), schema, name, identity: identity.to_owned() })
+    };
+    match class {
+        PG_CLASS => {
+            let (schema, name) = names.relation(object)?;
+            let mut kind = described.strip_suffix(&names.relation_shown(object)?)?.trim_end().to_owned();
+            let mut identity = names.relation_qualified(object)?;
+            if column != 0 {
+                let mut columns = names.catalog.row_columns(derived::row_type(object))?.iter();
+                kind += " column";
+                identity +=
+                    &format!(".{}", quote_identifier(&columns.find(|c| i32::from(c.number) == column)?.name));
+            }
+            new(&kind, names.schema(schema), Some(name), &identity)
+        }
+        PG_TYPE => {
+            let (schema, name) = types::schema_and_name(names, object);
+            new(word, Some(&schema), Some(&name), &qualified_type(names, object))
+        }
+        PG_PROC => {
+            let (kind, schema, name, args) = match Registry::get().proc(object) {
+                Some(row) => (
+                    if row.kind == ProcKind::Aggregate { 'a' } else { 'f' },
+                    names.schema_of_proc(row)?,
+                    row.name,
+                    row.args.to_vec(),
+                ),
+                None => {
+                    let own = names.catalog.function(object)?;
+                    (own.kind(), names.schema(own.schema)?, &own.name[..], own.arg_types())
+                }
+            };
+            let kind = match kind {
+                'a' => "aggregate",
+                'p' => "procedure",
+                _ => word,
+            };
+            let args: Vec<String> = args.into_iter().map(|ty| qualified_type(names, ty)).collect();
+            new(kind, Some(schema), None, &format!("{}({})", qualified(schema, name), args.join(",")))
+        }
+        PG_COLLATION => {
+            let (schema, name) = names.catalog.collation_name(object)?;
+            new(word, names.schema(schema), Some(name), &qualified(names.schema(schema)?, name))
+        }
+        PG_CAST => {
+            let cast = names.catalog.casts().iter().find(|cast| cast.oid == object)?;
+            let [source, target] = [cast.source, cast.target].map(|ty| qualified_type(names, ty));
+            new(word, None, None, &format!("({source} AS {target})"))
+        }
+        PG_NAMESPACE | PG_AUTHID | PG_DATABASE | PG_EXTENSION => {
+            new(word, None, Some(shown), &quote_identifier(shown))
+        }
+        _ if word == "language" => new(word, None, Some(shown), shown),
+        _ if described.starts_with("text search ") => {
+            let (kind, name) = described.rsplit_once(' ')?;
+            let schema =
+                names.schema(names.catalog.schema_by_extension(object).unwrap_or(Oid::PG_CATALOG))?;
+            new(kind, Some(schema), Some(name), &qualified(schema, name))
+        }
+        _ => None,
+    }
+}
+
+fn part(names: &Names<'_>, class: Oid, object: Oid) -> Option<Identified> {
+    let (what, name, of) = part_of(names.catalog, class, object)?;
+    let (holder, of_class) =
+        if names.catalog.domain(of).is_some() { ("domain", PG_TYPE) } else { ("table", PG_CLASS) };
+    let (name, Identified { schema, identity: of, .. }) =
+        (quote_identifier(name), whole(names, of_class, of, 0)?);
+    let (kind, schema, identity) = match class {
+        PG_CONSTRAINT => (format!("{holder} {what}"), schema, format!("{name} on {of}")),
+        PG_ATTRDEF => (what.to_owned(), None, format!("for {of}.{name}")),
+        _ => (what.to_owned(), None, format!("{name} on {of}")),
+    };
+    Some(Identified { kind, schema, name: None, identity })
+}
+
+/// With its schema, unless the grammar has words for it.
+fn qualified_type(names: &Names<'_>, ty: Oid) -> String {
+    let shown = names.type_shown(ty);
+    let element = shown.trim_end_matches("[]");
+    let is_plain =
+        Registry::get().type_by_name(element).is_some() && !matches!(element, "numeric" | "interval" | "bit");
+    if is_plain { format!("pg_catalog.{shown}") } else { shown }
+}
+
+fn qualified(schema: &str, name: &str) -> String {
+    format!("{}.{}", quote_identifier(schema), quote_identifier(name))
+}

@@ -1,0 +1,210 @@
+//! Objects by catalog and OID as messages name them, and what can be done with relations.
+
+use super::{Table, int4, oid, wrong};
+use crate::Oid;
+use crate::bind::{self, Names};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{CatalogSnapshot, Descriptor, sequence_of, virtual_table_by_oid};
+use crate::oid::derived;
+use crate::pgcatalog::cast::PG_CAST;
+use crate::pgcatalog::collation::PG_COLLATION;
+use crate::pgcatalog::comment::{
+    PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE,
+};
+use crate::pgcatalog::depend::{PG_ATTRDEF, PG_REWRITE};
+use crate::pgcatalog::extension::PG_EXTENSION;
+use crate::pgcatalog::index::of_access_method;
+use crate::pgcatalog::relation::PG_CLASS;
+use crate::pgcatalog::views::{DELETE, UPDATE};
+use crate::pgcatalog::{bound_view, updatable};
+use crate::types::{Datum, TypeLookup};
+
+const PG_POLICY: Oid = Oid(3256);
+
+pub(super) const TABLE: Table = &[
+    ("pg_describe_object", |cx, args| {
+        let described = describe(&cx.names(), oid(args, 0)?, oid(args, 1)?, int4(args, 2)?);
+        Ok(described.map_or(Datum::Null, Datum::text))
+    }),
+    ("pg_identify_object", super::identify::identify_object),
+    ("pg_relation_is_updatable", |cx, args| Ok(Datum::Int4(updatable(&cx.names(), oid(args, 0)?)))),
+    ("pg_column_is_updatable", |cx, args| {
+        let Some(Datum::Int2(column)) = args.get(1) else { return Err(wrong("smallint")) };
+        let all = UPDATE | DELETE;
+        let is_column = *column > 0 && column_updatable(&cx.names(), oid(args, 0)?, *column);
+        Ok(Datum::Bool(is_column && updatable(&cx.names(), oid(args, 0)?) & all == all))
+    }),
+    ("pg_relation_filenode", |cx, args| {
+        let relation = oid(args, 0)?;
+        Ok(if has_storage(&cx.names(), relation) { Datum::Oid(relation) } else { Datum::Null })
+    }),
+    ("pg_filenode_relation", |cx, args| {
+        let relation = oid(args, 1)?;
+        Ok(if has_storage(&cx.names(), relation) { Datum::Oid(relation) } else { Datum::Null })
+    }),
+    ("pg_sequence_parameters", |cx, args| {
+        let sequence = sequence_of(cx.catalog, oid(args, 0)?)?;
+        let number = |value| (Oid::INT8, Datum::Int8(value));
+        Ok(Datum::record(vec![
+            number(sequence.start),
+            number(sequence.min),
+            number(sequence.max),
+            number(sequence.increment),
+            (Oid::BOOL, Datum::Bool(sequence.cycle)),
+            number(sequence.cache),
+            (Oid::OID, Datum::Oid(sequence.ty)),
+        ]))
+    }),
+];
+
+/// What has no descriptor of its own: its kind, its name, and the relation or domain that it belongs to.
+pub(super) fn part_of(
+    catalog: &CatalogSnapshot,
+    class: Oid,
+    object: Oid,
+) -> Option<(&'static str, &str, Oid)> {
+    catalog.objects().find_map(|descriptor| {
+        let whole = descriptor.oid();
+        let (what, name) = match (class, &**descriptor) {
+            (PG_REWRITE, _) if derived::member(whole, 0) == object => {
+                return Some(("rule", "_RETURN", whole));
+            }
+            (PG_CONSTRAINT, Descriptor::Index(index))
+                if index.constraint == object && object != Oid::NONE =>
+            {
+                return Some(("constraint", &index.name, index.table));
+            }
+            (PG_CONSTRAINT, Descriptor::Table(table)) => {
+                let checks = table.checks.iter().map(|check| (check.oid, &check.name));
+                let keys = table.foreign_keys.iter().map(|key| (key.oid, &key.name));
+                ("constraint", checks.chain(keys).find(|(oid, _)| *oid == object)?.1)
+            }
+            (PG_CONSTRAINT, _) => {
+                ("constraint", &catalog.domain(whole)?.checks.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_TRIGGER, Descriptor::Table(table)) => {
+                ("trigger", &table.triggers.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_POLICY, Descriptor::Table(table)) => {
+                ("policy", &table.row_security.policies.iter().find(|it| it.oid == object)?.name)
+            }
+            (PG_ATTRDEF, Descriptor::Table(table)) => (
+                "default value",
+                &table.live_columns().find(|it| derived::member(whole, it.number as u32) == object)?.name,
+            ),
+            _ => return None,
+        };
+        Some((what, &name[..], whole))
+    })
+}
+
+/// An object as messages name it; `None`: there is none.
+pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) -> Option<String> {
+    let catalog = names.catalog;
+    let named = |what: &str, name: &str| Some(format!("{what} {name}"));
+    match class {
+        PG_CLASS if part != 0 => column(names, object, i16::try_from(part).ok()?),
+        PG_CLASS => relation(names, object),
+        PG_TYPE => {
+            let known =
+                !builtin::rows_of("pg_type", 0, object).is_empty() || names.user_type(object).is_some();
+            known.then(|| format!("type {}", names.type_shown(object)))
+        }
+        PG_PROC => Some(format!("function {}", names.reg_output(Oid::REGPROCEDURE, object)?)),
+        PG_NAMESPACE => named("schema", names.schema(object)?),
+        PG_COLLATION => named("collation", &names.collation_shown(object)?),
+        PG_CAST if object >= Oid::FIRST_USER => {
+            let cast = catalog.casts().iter().find(|cast| cast.oid == object)?;
+            Some(format!("cast from {} to {}", names.type_shown(cast.source), names.type_shown(cast.target)))
+        }
+        PG_AUTHID => named("role", names.role(object)?),
+        PG_DATABASE | PG_EXTENSION => {
+            let what = if class == PG_DATABASE { "database" } else { "extension" };
+            named(what, catalog.get(object)?.name())
+        }
+        PG_ATTRDEF => {
+            let (_, name, table) = part_of(catalog, class, object)?;
+            Some(format!("default value for column {name} of {}", relation(names, table)?))
+        }
+        PG_TRIGGER | PG_POLICY | PG_CONSTRAINT | PG_REWRITE => match part_of(catalog, class, object)? {
+            (what, name, domain) if catalog.domain(domain).is_some() => named(what, name),
+            (what, name, whole) => Some(format!("{what} {name} on {}", relation(names, whole)?)),
+        },
+        _ => {
+            // What only PostgreSQL's own objects have: a name in the second column.
+            let catalog = virtual_table_by_oid(class)?;
+            let what = match catalog.name {
+                "pg_language" => "language",
+                "pg_am" => "access method",
+                "pg_ts_config" => "text search configuration",
+                "pg_ts_dict" => "text search dictionary",
+                "pg_ts_parser" => "text search parser",
+                "pg_ts_template" => "text search template",
+                "pg_tablespace" => "tablespace",
+                "pg_opclass" | "pg_opfamily" => {
+                    let what = if catalog.name == "pg_opclass" { "class" } else { "family" };
+                    return of_access_method(names, what, &builtin::rows_of(catalog.name, 0, object).pop()?);
+                }
+                "pg_cast" => return cast(names, &builtin::rows_of("pg_cast", 0, object).pop()?),
+                "pg_operator" => {
+                    return Some(format!("operator {}", names.reg_output(Oid::REGOPERATOR, object)?));
+                }
+                _ => return None,
+            };
+            match builtin::rows_of(catalog.name, 0, object).first()?.get(1)? {
+                Datum::Text(name) => named(what, name),
+                _ => None,
+            }
+        }
+    }
+}
+
+/// A cast: OID, the type that it takes, the type that it gives.
+fn cast(names: &Names<'_>, row: &Row) -> Option<String> {
+    let [_, Datum::Oid(from), Datum::Oid(to), ..] = &row[..] else { return None };
+    Some(format!("cast from {} to {}", names.type_shown(*from), names.type_shown(*to)))
+}
+
+fn relation(names: &Names<'_>, relation: Oid) -> Option<String> {
+    let kind = match names.catalog.get(relation).map(|d| &**d) {
+        Some(Descriptor::Table(table)) if table.materialized.is_some() => "materialized view",
+        Some(Descriptor::Index(_)) => "index",
+        Some(Descriptor::Sequence(_)) => "sequence",
+        Some(Descriptor::View(_)) => "view",
+        Some(Descriptor::Composite(_)) => "composite type",
+        None => match virtual_table_by_oid(relation) {
+            Some(table) if table.kind == 'v' => "view",
+            Some(_) => "table",
+            None => "index",
+        },
+        Some(_) => "table",
+    };
+    Some(format!("{kind} {}", names.relation_shown(relation)?))
+}
+
+fn column(names: &Names<'_>, table: Oid, number: i16) -> Option<String> {
+    let name = match virtual_table_by_oid(table) {
+        Some(table) => table.columns.iter().find(|c| c.number == number)?.name.to_owned(),
+        None => {
+            let columns = names.catalog.row_columns(derived::row_type(table))?;
+            columns.iter().find(|c| c.number == number && !c.dropped)?.name.clone()
+        }
+    };
+    Some(format!("column {} of {}", name, relation(names, table)?))
+}
+
+fn column_updatable(names: &Names<'_>, relation: Oid, column: i16) -> bool {
+    let Some(Descriptor::View(view)) = names.catalog.get(relation).map(|d| &**d) else { return true };
+    let columns = bound_view(names, view).ok().and_then(|query| bind::shown_columns(&query));
+    let place = usize::try_from(column - 1).ok();
+    columns.zip(place).is_some_and(|(columns, place)| columns.get(place).copied().flatten().is_some())
+}
+
+fn has_storage(names: &Names<'_>, relation: Oid) -> bool {
+    match names.catalog.get(relation).map(|d| &**d) {
+        Some(Descriptor::Table(table)) => table.partitioned.is_none(),
+        Some(Descriptor::Index(_) | Descriptor::Sequence(_)) => true,
+        Some(_) => false,
+        None => virtual_table_by_oid(relation).is_some_and(|table| table.kind == 'r'),
+    }
+}

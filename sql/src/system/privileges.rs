@@ -1,0 +1,295 @@
+//! `has_…_privilege` and `pg_has_role`. Every form of one function has the same kernel: the role is
+//! there or not, role and object are a name or an OID.
+
+use super::definitions::find_relation;
+use super::{SystemContext, Table, wrong};
+use crate::catalog::{Column, Descriptor, virtual_table_by_oid};
+use crate::pgcatalog::privilege::{Wanted, allowed, parse};
+use crate::privilege::member::{has_rights_of, is_admin, is_member};
+use crate::privilege::{Object, builtin_acl};
+use crate::registry::Registry;
+use crate::types::{Datum, TypeLookup};
+use crate::words::ObjectKind;
+use crate::{Oid, Result, SqlError, SqlState};
+
+pub(super) const TABLE: Table = &[
+    ("has_any_column_privilege_id", any_column),
+    ("has_any_column_privilege_id_id", any_column),
+    ("has_any_column_privilege_id_name", any_column),
+    ("has_any_column_privilege_name", any_column),
+    ("has_any_column_privilege_name_id", any_column),
+    ("has_any_column_privilege_name_name", any_column),
+    ("has_column_privilege_id_attnum", column),
+    ("has_column_privilege_id_id_attnum", column),
+    ("has_column_privilege_id_id_name", column),
+    ("has_column_privilege_id_name", column),
+    ("has_column_privilege_id_name_attnum", column),
+    ("has_column_privilege_id_name_name", column),
+    ("has_column_privilege_name_attnum", column),
+    ("has_column_privilege_name_id_attnum", column),
+    ("has_column_privilege_name_id_name", column),
+    ("has_column_privilege_name_name", column),
+    ("has_column_privilege_name_name_attnum", column),
+    ("has_column_privilege_name_name_name", column),
+    ("has_database_privilege_id", database),
+    ("has_database_privilege_id_id", database),
+    ("has_database_privilege_id_name", database),
+    ("has_database_privilege_name", database),
+    ("has_database_privilege_name_id", database),
+    ("has_database_privilege_name_name", database),
+    ("has_function_privilege_id", function),
+    ("has_function_privilege_id_id", function),
+    ("has_function_privilege_id_name", function),
+    ("has_function_privilege_name", function),
+    ("has_function_privilege_name_id", function),
+    ("has_function_privilege_name_name", function),
+    ("has_schema_privilege_id", schema),
+    ("has_schema_privilege_id_id", schema),
+    ("has_schema_privilege_id_name", schema),
+    ("has_schema_privilege_name", schema),
+    ("has_schema_privilege_name_id", schema),
+    ("has_schema_privilege_name_name", schema),
+    ("has_sequence_privilege_id", sequence),
+    ("has_sequence_privilege_id_id", sequence),
+    ("has_sequence_privilege_id_name", sequence),
+    ("has_sequence_privilege_name", sequence),
+    ("has_sequence_privilege_name_id", sequence),
+    ("has_sequence_privilege_name_name", sequence),
+    ("has_table_privilege_id", table),
+    ("has_table_privilege_id_id", table),
+    ("has_table_privilege_id_name", table),
+    ("has_table_privilege_name", table),
+    ("has_table_privilege_name_id", table),
+    ("has_table_privilege_name_name", table),
+    ("has_type_privilege_id", ty),
+    ("has_type_privilege_id_id", ty),
+    ("has_type_privilege_id_name", ty),
+    ("has_type_privilege_name", ty),
+    ("has_type_privilege_name_id", ty),
+    ("has_type_privilege_name_name", ty),
+    ("has_language_privilege_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_language_privilege_id_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_language_privilege_id_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_language_privilege_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_language_privilege_name_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_language_privilege_name_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
+    ("has_tablespace_privilege_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_tablespace_privilege_id_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_tablespace_privilege_id_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_tablespace_privilege_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_tablespace_privilege_name_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_tablespace_privilege_name_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("pg_has_role_id", has_role),
+    ("pg_has_role_id_id", has_role),
+    ("pg_has_role_id_name", has_role),
+    ("pg_has_role_name", has_role),
+    ("pg_has_role_name_id", has_role),
+    ("pg_has_role_name_name", has_role),
+];
+
+/// The role asked about and the arguments behind it; the session's own where none is given.
+fn split<'a>(cx: &SystemContext<'_>, args: &'a [Datum], without: usize) -> Result<(Oid, &'a [Datum])> {
+    if args.len() <= without {
+        return Ok((cx.session.role, args));
+    }
+    Ok((role(cx, &args[0])?, &args[1..]))
+}
+
+fn role(cx: &SystemContext<'_>, value: &Datum) -> Result<Oid> {
+    match value {
+        Datum::Oid(oid) => Ok(*oid),
+        Datum::Text(name) if name == "public" => Ok(Oid::NONE),
+        Datum::Text(name) => cx.names().role_named(name).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
+        }),
+        _ => Err(wrong("role")),
+    }
+}
+
+fn wanted(kind: ObjectKind, value: Option<&Datum>) -> Result<Vec<Wanted>> {
+    match value {
+        Some(Datum::Text(text)) => parse(kind, text),
+        _ => Err(wrong("privilege")),
+    }
+}
+
+fn relation(cx: &SystemContext<'_>, value: &Datum) -> Result<Oid> {
+    match value {
+        Datum::Oid(oid) => Ok(*oid),
+        Datum::Text(name) => find_relation(&cx.names(), name),
+        _ => Err(wrong("relation")),
+    }
+}
+
+/// The relation as privileges see it; `None`: there is none of that OID.
+fn object_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> Option<Object<'a>> {
+    if let Some(descriptor) = cx.catalog.get(relation) {
+        return match &**descriptor {
+            Descriptor::Index(i) => {
+                Some(Object { kind: ObjectKind::Table, owner: cx.catalog.table(i.table)?.owner, acl: None })
+            }
+            other => Object::of(other),
+        };
+    }
+    let table = virtual_table_by_oid(relation)?;
+    Some(Object { acl: Some(builtin_acl(table)), ..Object::builtin(ObjectKind::Table) })
+}
+
+fn columns_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> &'a [Column] {
+    match cx.catalog.get(relation).map(|d| &**d) {
+        Some(Descriptor::Table(t)) => &t.columns,
+        Some(Descriptor::View(v)) => &v.columns,
+        _ => &[],
+    }
+}
+
+fn table(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let relation = relation(cx, &rest[0])?;
+    let wanted = wanted(ObjectKind::Table, rest.get(1))?;
+    let object = object_of(cx, relation);
+    Ok(object.map_or(Datum::Null, |object| Datum::Bool(allowed(cx.catalog, role, &object, &wanted))))
+}
+
+fn any_column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let relation = relation(cx, &rest[0])?;
+    let wanted = wanted(ObjectKind::Column, rest.get(1))?;
+    let Some(object) = object_of(cx, relation) else { return Ok(Datum::Null) };
+    let on_column = |c: &Column| allowed(cx.catalog, role, &Object::column(object.owner, c), &wanted);
+    let held = allowed(cx.catalog, role, &object, &wanted)
+        || columns_of(cx, relation).iter().any(|c| !c.dropped && on_column(c));
+    Ok(Datum::Bool(held))
+}
+
+/// The table's privileges are those of every column.
+fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 3)?;
+    let relation = relation(cx, &rest[0])?;
+    let wanted = wanted(ObjectKind::Column, rest.get(2))?;
+    let Some(object) = object_of(cx, relation) else { return Ok(Datum::Null) };
+    let columns = columns_of(cx, relation);
+    let column = match rest.get(1) {
+        Some(Datum::Text(name)) => columns.iter().find(|c| !c.dropped && c.name == **name),
+        Some(Datum::Int2(number)) => columns.iter().find(|c| !c.dropped && c.number == *number),
+        _ => return Err(wrong("column")),
+    };
+    if let (Some(Datum::Text(name)), None, false) = (rest.get(1), column, columns.is_empty()) {
+        let table = cx.catalog.get(relation).map_or("", |d| d.name());
+        let message = format!("column \"{name}\" of relation \"{table}\" does not exist");
+        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
+    }
+    if column.is_none() && !columns.is_empty() {
+        return Ok(Datum::Null);
+    }
+    let on_column = |c: &Column| allowed(cx.catalog, role, &Object::column(object.owner, c), &wanted);
+    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted) || column.is_some_and(on_column)))
+}
+
+fn sequence(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let relation = relation(cx, &rest[0])?;
+    let wanted = wanted(ObjectKind::Sequence, rest.get(1))?;
+    match cx.catalog.sequence(relation) {
+        Some(sequence) => {
+            let (kind, acl) = (ObjectKind::Sequence, sequence.acl.as_deref());
+            let object = Object { kind, owner: sequence.owner, acl };
+            Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
+        }
+        None => {
+            let name =
+                cx.names().relation(relation).map_or_else(|| relation.to_string(), |(_, n)| n.to_owned());
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a sequence")))
+        }
+    }
+}
+
+fn schema(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let oid = match &rest[0] {
+        Datum::Oid(oid) => *oid,
+        Datum::Text(name) => cx.catalog.schema(name).ok_or_else(|| {
+            SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
+        })?,
+        _ => return Err(wrong("schema")),
+    };
+    let wanted = wanted(ObjectKind::Schema, rest.get(1))?;
+    let Some(object) = cx.catalog.get(oid).and_then(|d| Object::of(d)) else { return Ok(Datum::Null) };
+    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
+}
+
+fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let database = match &rest[0] {
+        Datum::Oid(oid) => match cx.catalog.get(*oid).map(|d| &**d) {
+            Some(Descriptor::Database(database)) => database,
+            _ => return Ok(Datum::Null),
+        },
+        Datum::Text(name) => cx.catalog.database(name).ok_or_else(|| {
+            SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+        })?,
+        _ => return Err(wrong("database")),
+    };
+    let wanted = wanted(ObjectKind::Database, rest.get(1))?;
+    let (kind, acl) = (ObjectKind::Database, database.acl.as_deref());
+    Ok(Datum::Bool(allowed(cx.catalog, role, &Object { kind, owner: database.owner, acl }, &wanted)))
+}
+
+/// Most built-in functions are open to everyone.
+fn function(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let oid = match &rest[0] {
+        Datum::Oid(oid) => *oid,
+        Datum::Text(name) => cx.names().reg_input(Oid::REGPROCEDURE, name)?.unwrap_or_default(),
+        _ => return Err(wrong("function")),
+    };
+    let wanted = wanted(ObjectKind::Function, rest.get(1))?;
+    if let Some(object) = cx.catalog.get(oid).and_then(|d| Object::of(d)) {
+        return Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)));
+    }
+    let Some(row) = Registry::get().proc(oid) else { return Ok(Datum::Null) };
+    let object = Object { acl: row.acl.map(|_| &[][..]), ..Object::builtin(ObjectKind::Function) };
+    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
+}
+
+fn ty(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let oid = match &rest[0] {
+        Datum::Oid(oid) => *oid,
+        Datum::Text(name) => cx.names().type_meant(name)?,
+        _ => return Err(wrong("type")),
+    };
+    let wanted = wanted(ObjectKind::Type, rest.get(1))?;
+    let own = cx.catalog.type_descriptor(oid).and_then(|d| Object::of(d));
+    let object = own.unwrap_or_else(|| Object::builtin(ObjectKind::Type));
+    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
+}
+
+/// Languages and tablespaces: all are PostgreSQL's own.
+fn builtin(cx: &SystemContext<'_>, args: &[Datum], kind: ObjectKind) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let wanted = wanted(kind, rest.get(1))?;
+    Ok(Datum::Bool(allowed(cx.catalog, role, &Object::builtin(kind), &wanted)))
+}
+
+fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (member, rest) = split(cx, args, 2)?;
+    let of = role(cx, &rest[0])?;
+    let Some(Datum::Text(kinds)) = rest.get(1) else { return Err(wrong("privilege")) };
+    let mut held = false;
+    for kind in kinds.split(',') {
+        held |= match kind.trim().to_uppercase().as_str() {
+            "MEMBER" => is_member(cx.catalog, member, of),
+            "USAGE" => has_rights_of(cx.catalog, member, of),
+            "MEMBER WITH GRANT OPTION"
+            | "MEMBER WITH ADMIN OPTION"
+            | "USAGE WITH GRANT OPTION"
+            | "USAGE WITH ADMIN OPTION" => is_admin(cx.catalog, member, of),
+            _ => {
+                let message = format!("unrecognized privilege type: \"{}\"", kind.trim());
+                return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            }
+        };
+    }
+    Ok(Datum::Bool(held))
+}

@@ -1,0 +1,157 @@
+//! The server: version, encodings, roles' names; and comments on objects.
+
+use super::{SystemContext, SystemFn, Table, int4, null, oid, text};
+use crate::catalog::{virtual_table, virtual_table_by_oid};
+use crate::kernels::args::array;
+use crate::pgcatalog::comment;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+
+pub(super) const TABLE: Table = &[
+    ("PG_char_to_encoding", char_to_encoding),
+    ("PG_encoding_to_char", encoding_to_char),
+    ("getdatabaseencoding", |_, _| Ok(Datum::text("UTF8"))),
+    ("oidvectortypes", oidvector_types),
+    ("pg_client_encoding", |_, _| Ok(Datum::text("UTF8"))),
+    ("pg_get_userbyid", user_by_id),
+    ("pg_is_wal_replay_paused", |_, _| {
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is not in progress")
+            .with_hint("Recovery control functions can only be executed during recovery."))
+    }),
+    ("pg_is_in_recovery", |_, _| Ok(Datum::Bool(false))),
+    ("pg_is_other_temp_schema", |cx, args| {
+        let schema = oid(args, 0)?;
+        let is_temporary = cx.names().schema(schema).is_some_and(|name| name.starts_with("pg_temp_"));
+        Ok(Datum::Bool(is_temporary && cx.session.temporary_schema(cx.catalog) != Some(schema)))
+    }),
+    ("pg_my_temp_schema", |cx, _| {
+        Ok(Datum::Oid(cx.session.temporary_schema(cx.catalog).unwrap_or(Oid::NONE)))
+    }),
+    ("pg_encoding_max_length_sql", |_, args| {
+        // Bytes of the longest character, by the encoding's number.
+        const LONGEST: [i32; 42] = [
+            1, 3, 3, 3, 4, 3, 4, 4, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
+            1, 1, 1, 2, 2, 2, 2, 4, 3, 2,
+        ];
+        let longest = usize::try_from(int4(args, 0)?).ok().and_then(|at| LONGEST.get(at));
+        Ok(longest.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
+    }),
+    ("pg_jit_available", |_, _| Ok(Datum::Bool(false))),
+    // This server is the one that others follow: it receives nothing and replays nothing.
+    ("pg_last_wal_receive_lsn", null),
+    ("pg_last_wal_replay_lsn", null),
+    ("pg_last_xact_replay_timestamp", null),
+    // Notifications go to those who listen, and wait nowhere.
+    ("pg_notification_queue_usage", |_, _| Ok(Datum::Float8(0.0))),
+    ("pg_relation_is_publishable", |cx, args| Ok(Datum::Bool(cx.catalog.table(oid(args, 0)?).is_some()))),
+    ("pg_trigger_depth", |cx, _| Ok(Datum::Int4(cx.session.trigger_depth.now()))),
+    ("pg_tablespace_location", |_, _| Ok(Datum::text(""))),
+    ("pgsql_version", |_, _| Ok(Datum::text(VERSION))),
+];
+
+pub(super) const BY_OID: &[(u32, SystemFn)] = &[
+    // obj_description(oid, name), obj_description(oid), col_description, shobj_description
+    (1215, object_description),
+    (1348, |cx, args| comment::find(&cx.catalog_cx(), oid(args, 0)?, None, 0)),
+    (1216, |cx, args| comment::find(&cx.catalog_cx(), oid(args, 0)?, None, int4(args, 1)?)),
+    (1993, shared_description),
+];
+
+/// What clients read the dialect's version from.
+const VERSION: &str = concat!("PostgreSQL 15.0 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")");
+
+/// PostgreSQL 15's encodings, by number.
+const ENCODINGS: [&str; 42] = [
+    "SQL_ASCII",
+    "EUC_JP",
+    "EUC_CN",
+    "EUC_KR",
+    "EUC_TW",
+    "EUC_JIS_2004",
+    "UTF8",
+    "MULE_INTERNAL",
+    "LATIN1",
+    "LATIN2",
+    "LATIN3",
+    "LATIN4",
+    "LATIN5",
+    "LATIN6",
+    "LATIN7",
+    "LATIN8",
+    "LATIN9",
+    "LATIN10",
+    "WIN1256",
+    "WIN1258",
+    "WIN866",
+    "WIN874",
+    "KOI8R",
+    "WIN1251",
+    "WIN1252",
+    "ISO_8859_5",
+    "ISO_8859_6",
+    "ISO_8859_7",
+    "ISO_8859_8",
+    "WIN1250",
+    "WIN1253",
+    "WIN1254",
+    "WIN1255",
+    "WIN1257",
+    "KOI8U",
+    "SJIS",
+    "BIG5",
+    "GBK",
+    "UHC",
+    "GB18030",
+    "JOHAB",
+    "SHIFT_JIS_2004",
+];
+
+fn encoding_to_char(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let found = usize::try_from(int4(args, 0)?).ok().and_then(|at| ENCODINGS.get(at));
+    Ok(Datum::text(found.copied().unwrap_or("")))
+}
+
+fn char_to_encoding(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let plain =
+        |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
+    let wanted = plain(text(args, 0)?);
+    let wanted = if wanted == "unicode" { "utf8".to_owned() } else { wanted };
+    let found = ENCODINGS.iter().position(|name| plain(name) == wanted);
+    Ok(Datum::Int4(found.and_then(|at| i32::try_from(at).ok()).unwrap_or(-1)))
+}
+
+fn user_by_id(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let role = oid(args, 0)?;
+    Ok(match cx.names().role(role) {
+        Some(name) => Datum::text(name),
+        None => Datum::text(format!("unknown (OID={role})")),
+    })
+}
+
+/// `shobj_description(object, catalog)`: of databases and roles.
+fn shared_description(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (object, catalog) = (oid(args, 0)?, text(args, 1)?);
+    let class = virtual_table("pg_catalog", catalog).map(|table| table.oid);
+    let mut rows = comment::shared(&cx.catalog_cx())?;
+    rows.retain(|row| matches!(row[0], Datum::Oid(found) if found == object));
+    let found = rows.iter().find(|row| matches!(row[1], Datum::Oid(found) if Some(found) == class));
+    Ok(found.map_or(Datum::Null, |row| row[2].clone()))
+}
+
+fn oidvector_types(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let types = array(&args[0])?;
+    let shown = types.items.iter().map(|ty| match ty {
+        Datum::Oid(ty) => cx.names().format_type(*ty, -1),
+        _ => String::new(),
+    });
+    Ok(Datum::text(shown.collect::<Vec<_>>().join(", ")))
+}
+
+/// `obj_description(object, catalog)`.
+fn object_description(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let class = virtual_table("pg_catalog", text(args, 1)?).map(|table| table.oid);
+    let Some(class) = class.filter(|class| virtual_table_by_oid(*class).is_some()) else {
+        return Ok(Datum::Null);
+    };
+    comment::find(&cx.catalog_cx(), oid(args, 0)?, Some(class), 0)
+}

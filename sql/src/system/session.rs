@@ -1,0 +1,248 @@
+//! Session and catalog information that needs no more than the statement's snapshot.
+
+use super::{SystemContext, SystemFn, Table};
+use crate::catalog::sequence_of;
+use crate::info::effects::{Effect, SettingChange};
+use crate::info::role::check_identity;
+use crate::kernels::args::{self, text};
+use crate::kernels::datetime::add_interval;
+use crate::parse::lexer::MAX_IDENTIFIER;
+use crate::privilege::need::require_sequence;
+use crate::privilege::tell::require_examine;
+use crate::registry::Registry;
+use crate::settings::{Settings, Source};
+use crate::shared::activity::Activity;
+use crate::shared::{SequenceState, check_bounds, check_notification};
+use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
+use crate::types::{Datum, TypeRef, format_type, format_type_be};
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::net::SocketAddr;
+
+fn format_type_kernel(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Oid(oid) = &args[0] else { return Ok(Datum::Null) };
+    if let Some(name) = cx.caller.type_name(*oid) {
+        return Ok(Datum::text(match &args[1] {
+            Datum::Int4(typmod) => cx.names().format_type(*oid, *typmod),
+            _ => name,
+        }));
+    }
+    Ok(Datum::text(match &args[1] {
+        Datum::Int4(typmod) => format_type(*oid, *typmod),
+        _ => format_type_be(*oid),
+    }))
+}
+
+fn current_setting(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let name = text(&args[0])?;
+    let missing_ok = args.get(1).map(args::boolean).transpose()?.unwrap_or(false);
+    require_examine(cx.catalog, cx.session.role, name)?;
+    let lower = name.to_ascii_lowercase();
+    if let Some(value) = cx.session.locks.identity.setting(&lower) {
+        return Ok(Datum::text(value));
+    }
+    match cx.session.settings.get(&lower) {
+        Some(value) => Ok(Datum::text(value)),
+        None if missing_ok => Ok(Datum::Null),
+        None => Err(SqlError::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("unrecognized configuration parameter \"{name}\""),
+        )),
+    }
+}
+
+/// The name of the first schema of the search path.
+fn current_schema(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    let schemas = cx.session.schemas(&cx.session.search_path, cx.catalog);
+    let first = schemas.first().and_then(|oid| cx.catalog.get(*oid));
+    Ok(first.map_or(Datum::Null, |schema| Datum::text(schema.name())))
+}
+
+fn current_schemas(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (all, names) = (args::boolean(&args[0])?, cx.names());
+    let schemas = if all { names.path() } else { cx.session.schemas(&cx.session.search_path, cx.catalog) };
+    let schemas = schemas.into_iter().filter_map(|oid| names.schema(oid)).map(Datum::text).collect();
+    Ok(Datum::array(Oid::NAME, schemas))
+}
+
+fn to_regtype(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    lenient(cx, Oid::REGTYPE, &args[0])
+}
+
+fn to_regclass(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    lenient(cx, Oid::REGCLASS, &args[0])
+}
+
+/// A `reg…` input that answers NULL for a name that does not exist.
+fn lenient(cx: &SystemContext<'_>, ty: Oid, value: &Datum) -> Result<Datum> {
+    match cx.io().input(TypeRef::of(ty), text(value)?) {
+        Ok(value) => Ok(value),
+        Err(error)
+            if matches!(
+                error.code(),
+                SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_OBJECT | SqlState::INVALID_SCHEMA_NAME
+            ) =>
+        {
+            Ok(Datum::Null)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn type_is_visible(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let oid = args::oid(&args[0])?;
+    if let Some(row) = Registry::get().type_by_oid(oid) {
+        return Ok(Datum::Bool(row.namespace == Oid::PG_CATALOG));
+    }
+    Ok(cx.names().type_is_visible(oid).map_or(Datum::Null, Datum::Bool))
+}
+
+/// Checks the value and asks for the change; the session makes it when the statement is done.
+fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    if args[0].is_null() {
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name"));
+    }
+    let name = text(&args[0])?;
+    if args[1].is_null() {
+        return Err(SqlError::not_built("set_config with a null value"));
+    }
+    let value = text(&args[1])?;
+    let local = !args[2].is_null() && args::boolean(&args[2])?;
+    check_identity(cx.session, cx.catalog, name, value)?;
+    let shown = Settings::preview(name, value, Source::Session { superuser: cx.session.superuser })?;
+    let change = SettingChange { name: name.to_owned(), value: value.to_owned(), local };
+    cx.session.effects.ask(Effect::Setting(change));
+    Ok(Datum::text(shown))
+}
+
+/// Asks for the time; the executor waits.
+fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    /// Longer sleeps end after this time: a century.
+    const MOST_SECONDS: f64 = 3.2e9;
+    let seconds = args::float8(&args[0])?;
+    if seconds > 0.0 {
+        cx.session.nap.ask(std::time::Duration::from_secs_f64(seconds.min(MOST_SECONDS)));
+    }
+    Ok(Datum::text(""))
+}
+
+/// `pg_sleep_for(interval)`: as long as from now to that much later.
+pub(crate) fn sleep_for(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let now = jiff::Timestamp::now().as_microsecond() - UNIX_EPOCH_MICROS;
+    let then = add_interval(Some(&cx.fmt.time_zone), now, args::interval(&args[0])?)?;
+    sleep(cx, &[Datum::Float8((then - now) as f64 / 1e6)])
+}
+
+/// `pg_sleep_until(timestamptz)`.
+pub(crate) fn sleep_until(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let now = jiff::Timestamp::now().as_microsecond() - UNIX_EPOCH_MICROS;
+    sleep(cx, &[Datum::Float8((args::timestamp(&args[0])? as f64 - now as f64) / 1e6)])
+}
+
+/// Asks for the notification; it goes out when the transaction commits.
+fn notify(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let given =
+        |value: &Datum| if value.is_null() { Ok(String::new()) } else { text(value).map(str::to_owned) };
+    let (channel, payload) = (given(&args[0])?, given(&args[1])?);
+    check_notification(&channel, &payload)?;
+    cx.session.effects.ask(Effect::Notify { channel, payload });
+    Ok(Datum::text(""))
+}
+
+/// Gives a value that the executor fetched before the row.
+fn nextval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let sequence = sequence_of(cx.catalog, args::oid(&args[0])?)?;
+    if cx.session.sequences.is_unstored(sequence.oid) {
+        return Err(SqlError::not_built("nextval after setval of the same sequence in one statement"));
+    }
+    let value = cx.session.sequences.give(sequence.oid);
+    value.map(Datum::Int8).ok_or_else(|| SqlError::not_built("nextval in this place"))
+}
+
+fn currval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let sequence = sequence_of(cx.catalog, args::oid(&args[0])?)?;
+    require_sequence(cx.catalog, cx.session.role, sequence, Privileges::USAGE.with(Privileges::SELECT))?;
+    cx.session.sequences.current(sequence.oid).map(Datum::Int8).ok_or_else(|| {
+        SqlError::new(
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            format!("currval of sequence \"{}\" is not yet defined in this session", sequence.name),
+        )
+    })
+}
+
+fn lastval(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    cx.session.sequences.last().map(Datum::Int8).ok_or_else(|| {
+        SqlError::new(
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "lastval is not yet defined in this session",
+        )
+    })
+}
+
+/// The executor stores the value when the statement pauses or ends.
+fn setval(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let sequence = sequence_of(cx.catalog, args::oid(&args[0])?)?;
+    let last = args::integer(&args[1])?;
+    require_sequence(cx.catalog, cx.session.role, sequence, Privileges::UPDATE)?;
+    let called = args.get(2).map(args::boolean).transpose()?.unwrap_or(true);
+    check_bounds(sequence, last)?;
+    cx.session.sequences.set(sequence.oid, SequenceState { last, called });
+    Ok(Datum::Int8(last))
+}
+
+/// What the session shows of itself.
+fn activity(cx: &SystemContext<'_>) -> Option<Activity> {
+    cx.session.sessions.activity().into_iter().find(|(pid, _)| *pid == cx.session.pid).map(|(_, own)| own)
+}
+
+/// The address of one end of the connection; null without one.
+fn address(cx: &SystemContext<'_>, end: Option<SocketAddr>) -> Result<Datum> {
+    match end {
+        Some(end) => cx.io().input(TypeRef::of(Oid::INET), &end.ip().to_string()),
+        None => Ok(Datum::Null),
+    }
+}
+
+fn port(end: Option<SocketAddr>) -> Result<Datum> {
+    Ok(end.map_or(Datum::Null, |end| Datum::Int4(end.port().into())))
+}
+
+pub(crate) const TABLE: Table = &[
+    ("nameconcatoid", name_with_oid),
+    ("pg_sleep", sleep),
+    ("pg_notify", notify),
+    ("current_query", |cx, _| Ok(activity(cx).map_or(Datum::Null, |own| Datum::text(own.query)))),
+    ("set_config_by_name", set_config),
+    ("format_type", format_type_kernel),
+    ("show_config_by_name", current_setting),
+    ("show_config_by_name_missing_ok", current_setting),
+    ("current_database", |cx, _| Ok(Datum::text(&*cx.session.database_name))),
+    ("current_user", |cx, _| Ok(Datum::text(&*cx.session.role_name))),
+    ("session_user", |cx, _| Ok(Datum::text(&*cx.session.session_role_name))),
+    ("current_schema", current_schema),
+    ("current_schemas", current_schemas),
+    ("pg_backend_pid", |cx, _| Ok(Datum::Int4(cx.session.pid))),
+    ("pg_type_is_visible", type_is_visible),
+    ("to_regtype", to_regtype),
+    ("to_regclass", to_regclass),
+    ("inet_client_addr", |cx, _| address(cx, activity(cx).and_then(|a| a.client))),
+    ("inet_client_port", |cx, _| port(activity(cx).and_then(|a| a.client))),
+    ("inet_server_addr", |cx, _| address(cx, activity(cx).and_then(|a| a.server))),
+    ("inet_server_port", |cx, _| port(activity(cx).and_then(|a| a.server))),
+    ("nextval_oid", nextval),
+    ("currval_oid", currval),
+    ("lastval", lastval),
+    ("setval_oid", setval),
+    ("setval3_oid", setval),
+];
+
+/// `specific_name` of the information schema: a name and its object's OID, in the length of a name.
+fn name_with_oid(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Datum::Oid(oid) = &args[1] else { return Ok(Datum::Null) };
+    let (name, suffix) = (text(&args[0])?, format!("_{}", oid.0));
+    let end = name.floor_char_boundary(MAX_IDENTIFIER - suffix.len());
+    Ok(Datum::text(format!("{}{suffix}", &name[..end])))
+}
+
+/// Those that PostgreSQL defines in SQL.
+pub(super) const BY_OID: &[(u32, SystemFn)] = &[(3935, sleep_for), (3936, sleep_until)];

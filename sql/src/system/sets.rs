@@ -1,0 +1,71 @@
+//! System functions that give rows.
+
+use super::{SetTable, SystemContext, acl, oid};
+use crate::catalog::builtin::Row;
+use crate::catalog::virtual_table;
+use crate::kernels::set::Rows;
+use crate::parse::keywords::{self, KeywordClass};
+use crate::pgcatalog::partition;
+use crate::pgcatalog::source;
+use crate::types::Datum;
+use crate::{Oid, Result};
+
+pub(crate) const SETS: SetTable = &[
+    ("aclexplode", acl::explode),
+    ("pg_partition_ancestors", |cx, args| {
+        let found = partition::ancestors(&cx.names(), oid(args, 0)?);
+        Ok(Box::new(found.into_iter().map(|table| Ok(Datum::Oid(table)))))
+    }),
+    ("pg_partition_tree", |cx, args| {
+        Ok(Box::new(partition::tree(&cx.names(), oid(args, 0)?).into_iter().map(Ok)))
+    }),
+    // What views show.
+    ("pg_available_extension_versions", |cx, _| of_view(cx, "pg_available_extension_versions", 8)),
+    ("pg_available_extensions", |cx, _| {
+        let own = |row: Row| {
+            let [name, version, _, comment] =
+                <[Datum; 4]>::try_from(row).unwrap_or([const { Datum::Null }; 4]);
+            Datum::record(vec![(Oid::NAME, name), (Oid::TEXT, version), (Oid::TEXT, comment)])
+        };
+        let view = virtual_table("pg_catalog", "pg_available_extensions");
+        let rows = view.map_or(Ok(vec![]), |view| source::rows(view, &cx.catalog_cx()))?;
+        Ok(Box::new(rows.into_iter().map(own).map(Ok)))
+    }),
+    ("pg_cursor", |cx, _| of_view(cx, "pg_cursors", 6)),
+    ("pg_lock_status", |cx, _| of_view(cx, "pg_locks", 16)),
+    ("pg_prepared_statement", |cx, _| of_view(cx, "pg_prepared_statements", 7)),
+    ("pg_timezone_abbrevs", |cx, _| of_view(cx, "pg_timezone_abbrevs", 3)),
+    ("pg_timezone_names", |cx, _| of_view(cx, "pg_timezone_names", 4)),
+    ("show_all_settings", |cx, _| of_view(cx, "pg_settings", 17)),
+    ("pg_get_keywords", |_, _| Ok(Box::new(keywords::all().into_iter().map(keyword).map(Ok)))),
+    ("pg_listening_channels", |cx, _| {
+        let channels = cx.session.sessions.channels(cx.session.pid);
+        Ok(Box::new(channels.into_iter().map(|channel| Ok(Datum::text(&*channel)))))
+    }),
+];
+
+/// The first columns of a view's rows.
+fn of_view(cx: &SystemContext<'_>, name: &str, columns: usize) -> Result<Rows> {
+    let Some(view) = virtual_table("pg_catalog", name) else { return Ok(Box::new(std::iter::empty())) };
+    let types: Vec<Oid> = view.columns.iter().take(columns).map(|column| column.ty.oid).collect();
+    let record = move |row: Row| Ok(Datum::record(types.iter().copied().zip(row).collect()));
+    Ok(Box::new(source::rows(view, &cx.catalog_cx())?.into_iter().map(record)))
+}
+
+/// A row of `pg_get_keywords`.
+fn keyword((word, class): (&'static str, KeywordClass)) -> Datum {
+    let (code, category) = match class {
+        KeywordClass::Unreserved => ("U", "unreserved"),
+        KeywordClass::ColumnName => ("C", "unreserved (cannot be function or type name)"),
+        KeywordClass::FunctionOrType => ("T", "reserved (can be function or type name)"),
+        KeywordClass::Reserved => ("R", "reserved"),
+    };
+    let is_bare = keywords::is_bare_label(word);
+    Datum::record(vec![
+        (Oid::TEXT, Datum::text(word)),
+        (Oid::CHAR, Datum::text(code)),
+        (Oid::BOOL, Datum::Bool(is_bare)),
+        (Oid::TEXT, Datum::text(category)),
+        (Oid::TEXT, Datum::text(if is_bare { "can be bare label" } else { "requires AS" })),
+    ])
+}

@@ -1,0 +1,124 @@
+//! How much space objects take.
+
+use super::{SystemContext, SystemFn, Table, wrong};
+use crate::catalog::IndexDescriptor;
+use crate::catalog::keys::entries_prefix;
+use crate::catalog::{TableDescriptor, storage_of};
+use crate::kernels::args::{self, text};
+use crate::types::{Datum, type_length};
+use crate::{Oid, Result, SqlError, SqlState};
+use storage::engine::Span;
+use storage::key::prefix_span;
+
+pub(super) const TABLE: Table = &[
+    ("pg_column_size", column),
+    ("pg_database_size_name", database),
+    ("pg_database_size_oid", database),
+    ("pg_indexes_size", |cx, args| of_relation(cx, args, Part::Indexes)),
+    ("pg_relation_size", |cx, args| of_relation(cx, args, Part::Rows)),
+    ("pg_table_size", |cx, args| of_relation(cx, args, Part::Rows)),
+    ("pg_tablespace_size_name", tablespace),
+    ("pg_tablespace_size_oid", tablespace),
+    ("pg_total_relation_size", |cx, args| of_relation(cx, args, Part::All)),
+];
+
+pub(super) const BY_OID: &[(u32, SystemFn)] = &[(2325, |cx, args| of_relation(cx, args, Part::Rows))];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Rows,
+    Indexes,
+    All,
+}
+
+/// The engine's estimate of what a span of keys takes on disk.
+fn bytes(cx: &SystemContext<'_>, span: &Span) -> Result<u64> {
+    match &cx.session.node {
+        Some(node) => node.db.approx_bytes(span).map_err(crate::txn_error),
+        None => Ok(0),
+    }
+}
+
+fn of_table(cx: &SystemContext<'_>, table: &TableDescriptor, part: Part) -> Result<u64> {
+    let all = bytes(cx, &storage_of(table))?;
+    let indexes =
+        cx.catalog.indexes_of(table.oid).map(|index| of_index(cx, table, index)).sum::<Result<u64>>()?;
+    Ok(match part {
+        Part::Rows => all.saturating_sub(indexes),
+        Part::Indexes => indexes,
+        Part::All => all,
+    })
+}
+
+fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> Result<u64> {
+    if index.has_entries() { bytes(cx, &prefix_span(&entries_prefix(table, index))) } else { Ok(0) }
+}
+
+fn answer(bytes: u64) -> Result<Datum> {
+    Ok(Datum::Int8(i64::try_from(bytes).unwrap_or(i64::MAX)))
+}
+
+/// A relation that stores nothing takes nothing; null for an unknown one.
+fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Datum> {
+    let relation = args::oid(&args[0])?;
+    if let Some(table) = cx.catalog.table(relation) {
+        return answer(of_table(cx, table, part)?);
+    }
+    if let Some(index) = cx.catalog.index(relation)
+        && let Some(table) = cx.catalog.table(index.table)
+    {
+        return answer(of_index(cx, table, index)?);
+    }
+    let known = cx.names().relation(relation).is_some();
+    Ok(if known { Datum::Int8(0) } else { Datum::Null })
+}
+
+fn all_tables(cx: &SystemContext<'_>) -> Result<u64> {
+    let tables = cx.catalog.objects().filter_map(|d| match &**d {
+        crate::catalog::Descriptor::Table(table) => Some(table),
+        _ => None,
+    });
+    tables.map(|table| of_table(cx, table, Part::All)).sum()
+}
+
+/// Only the current database's tables can be found from here.
+fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let found = match &args[0] {
+        Datum::Oid(oid) => *oid,
+        Datum::Text(name) => cx.catalog.database(name).map(|d| d.oid).ok_or_else(|| {
+            SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+        })?,
+        _ => return Err(wrong("database")),
+    };
+    if found == cx.session.database {
+        return answer(all_tables(cx)?);
+    }
+    match cx.catalog.get(found) {
+        Some(_) => answer(0),
+        None => Ok(Datum::Null),
+    }
+}
+
+fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    const DEFAULT: Oid = Oid(1663);
+    let is_default = match &args[0] {
+        Datum::Oid(oid) => *oid == DEFAULT,
+        other => text(other)? == "pg_default",
+    };
+    if is_default { answer(all_tables(cx)?) } else { answer(0) }
+}
+
+/// The bytes of a value in its binary form, with PostgreSQL's header of variable lengths.
+fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    const LONGEST_SHORT: usize = 126;
+    let ty = cx.arg_type(0);
+    let mut out = vec![];
+    crate::types::send(ty, &args[0], &mut out);
+    let length = type_length(ty);
+    let bytes = match usize::try_from(length) {
+        Ok(fixed) => fixed,
+        Err(_) if out.len() <= LONGEST_SHORT => out.len() + 1,
+        Err(_) => out.len() + 4,
+    };
+    Ok(Datum::Int4(i32::try_from(bytes).unwrap_or(i32::MAX)))
+}

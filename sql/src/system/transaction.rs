@@ -1,0 +1,96 @@
+//! What functions say of transactions: the one that they run in, and others by their numbers.
+
+use super::{SetTable, SystemContext, Table};
+use crate::kernels::args::invalid;
+use crate::kernels::set::{self, Rows};
+use crate::shared::XidStatus;
+use crate::types::transaction::SnapshotParts;
+use crate::types::{Datum, compare};
+use crate::{Oid, Result, SqlError};
+
+fn xid8(value: u64) -> Datum {
+    Datum::Int8(value as i64)
+}
+
+/// `xid8`, or the `bigint` of the older functions.
+fn number(value: &Datum) -> Result<u64> {
+    match value {
+        Datum::Int8(value) => Ok(*value as u64),
+        other => Err(SqlError::internal(format!("no transaction number: {other:?}"))),
+    }
+}
+
+fn snapshot(value: &Datum) -> Result<SnapshotParts> {
+    SnapshotParts::of(value).ok_or_else(|| invalid("not a snapshot"))
+}
+
+/// `pg_xact_status`, `txid_status`.
+fn status(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let Some(node) = &cx.session.node else { return Ok(Datum::Null) };
+    Ok(match node.xids.status(number(&args[0])?)? {
+        None => Datum::Null,
+        Some(XidStatus::InProgress) => Datum::text("in progress"),
+        Some(XidStatus::Committed) => Datum::text("committed"),
+        Some(XidStatus::Aborted) => Datum::text("aborted"),
+    })
+}
+
+fn running(_: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
+    Ok(set::rows(snapshot(&args[0])?.running.into_iter().map(xid8).collect()))
+}
+
+/// An operator over the order of a type.
+macro_rules! ordered {
+    ($name:literal, $ty:ident, $test:ident) => {
+        ($name, |_, args| Ok(Datum::Bool(compare(Oid::$ty, &args[0], &args[1]).$test())))
+    };
+}
+
+pub(crate) const SETS: SetTable = &[("pg_snapshot_xip", running)];
+
+/// `age(xid)`: how many transactions have begun since; for one of the first few, which are older than any, the greatest.
+fn age(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    const FIRST_NORMAL: u32 = 3;
+    let Datum::Oid(Oid(xid)) = args[0] else { return Ok(Datum::Null) };
+    if xid < FIRST_NORMAL {
+        return Ok(Datum::Int4(i32::MAX));
+    }
+    let next = cx.session.locks.identity.xids(cx.session)?.next;
+    let newest = cx.session.locks.identity.assigned_xid().unwrap_or_else(|| next.saturating_sub(1));
+    Ok(Datum::Int4((newest as u32).wrapping_sub(xid) as i32))
+}
+
+pub(crate) const TABLE: Table = &[
+    ("xid_age", age),
+    // There are no multixacts: the next one would be the first.
+    ("mxid_age", |_, args| match &args[0] {
+        Datum::Oid(Oid(0)) => Ok(Datum::Int4(i32::MAX)),
+        Datum::Oid(Oid(xid)) => Ok(Datum::Int4(1_u32.wrapping_sub(*xid) as i32)),
+        other => Err(SqlError::internal(format!("no transaction number: {other:?}"))),
+    }),
+    ("pg_export_snapshot", |cx, _| cx.session.locks.identity.export(cx.session).map(Datum::text)),
+    ("pg_current_xact_id", |cx, _| cx.session.locks.identity.xid(cx.session).map(xid8)),
+    ("pg_current_xact_id_if_assigned", |cx, _| {
+        Ok(cx.session.locks.identity.assigned_xid().map_or(Datum::Null, xid8))
+    }),
+    ("pg_current_snapshot", |cx, _| cx.session.locks.identity.xids(cx.session).map(|parts| parts.value())),
+    ("pg_snapshot_xmin", |_, args| Ok(xid8(snapshot(&args[0])?.oldest))),
+    ("pg_snapshot_xmax", |_, args| Ok(xid8(snapshot(&args[0])?.next))),
+    ("pg_visible_in_snapshot", |_, args| Ok(Datum::Bool(snapshot(&args[1])?.sees(number(&args[0])?)))),
+    ("pg_xact_status", status),
+    ("xid8toxid", |_, args| Ok(Datum::Oid(Oid(number(&args[0])? as u32)))),
+    ordered!("xid8eq", XID8, is_eq),
+    ordered!("xid8ne", XID8, is_ne),
+    ordered!("xid8lt", XID8, is_lt),
+    ordered!("xid8gt", XID8, is_gt),
+    ordered!("xid8le", XID8, is_le),
+    ordered!("xid8ge", XID8, is_ge),
+    ("xid8cmp", |_, args| Ok(Datum::Int4(compare(Oid::XID8, &args[0], &args[1]) as i32))),
+    ordered!("tideq", TID, is_eq),
+    ordered!("tidne", TID, is_ne),
+    ordered!("tidlt", TID, is_lt),
+    ordered!("tidgt", TID, is_gt),
+    ordered!("tidle", TID, is_le),
+    ordered!("tidge", TID, is_ge),
+    ("bttidcmp", |_, args| Ok(Datum::Int4(compare(Oid::TID, &args[0], &args[1]) as i32))),
+];

@@ -1,0 +1,35 @@
+//! Statements that cannot run inside of a transaction block, and those that may end one.
+
+use crate::definition::{ObjectKind, Reindexed};
+use crate::{Body, Definition, Statement};
+use sqlparser::ast::Statement as Ast;
+
+/// Whether a statement is a body that may end transactions, or call a procedure that does.
+pub fn may_end(statement: &Statement) -> bool {
+    let Body::Definition(definition) = &statement.body else { return false };
+    let Definition::Do(body) = &**definition else { return false };
+    let mut words = body.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))
+}
+
+/// The name of a statement that PostgreSQL runs outside of transaction blocks only.
+pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
+    match &statement.body {
+        Body::Ddl(ast) => match &**ast {
+            Ast::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
+            _ => None,
+        },
+        Body::Definition(definition) => match &**definition {
+            Definition::CreateDatabase { .. } => Some("CREATE DATABASE"),
+            Definition::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
+            Definition::Cluster { table: None, .. } => Some("CLUSTER"),
+            Definition::Drop { concurrently: true, .. } => Some("DROP INDEX CONCURRENTLY"),
+            Definition::Reindex { what: Reindexed::Schema, .. } => Some("REINDEX SCHEMA"),
+            Definition::Reindex { what: Reindexed::Database, .. } => Some("REINDEX DATABASE"),
+            Definition::Reindex { what: Reindexed::System, .. } => Some("REINDEX SYSTEM"),
+            Definition::Reindex { concurrently: true, .. } => Some("REINDEX CONCURRENTLY"),
+            _ => None,
+        },
+        _ => None,
+    }
+}

@@ -1,0 +1,424 @@
+//! ALTER of relations, types, domains, schemas and databases.
+
+use super::{
+    AlterAction, ColumnHint, Definition, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
+    options, policy, sequence_options,
+};
+use crate::access::role_name;
+use crate::cursor::Cursor;
+use crate::place::check_tablespace;
+use crate::words::{Fires, ReplicaIdentity};
+use sql_types::{Result, SqlError};
+use sqlparser::ast::Ident;
+use sqlparser::tokenizer::Token;
+
+/// ALTER of what this family reads; `None`: of something else.
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    c.expect(&["alter"])?;
+    if let Some(altered) = policy::alter(c)? {
+        return Ok(Some(altered));
+    }
+    if c.take(&["large", "object"]) {
+        let number = c.number()?;
+        c.expect(&["owner", "to"])?;
+        let change = super::LargeObjectChange::Owner(role_name(c)?);
+        return Ok(Some(Definition::LargeObject { number, change }));
+    }
+    let Some(kind) = kind(c) else { return function::alter(c) };
+    let if_exists = c.take(&["if", "exists"]);
+    c.take(&["only"]);
+    let name = c.object_name()?;
+    c.take_token(&Token::Mul);
+    let actions = match shared(c)? {
+        Some(action) => vec![action],
+        None => match kind {
+            ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView | ObjectKind::Index => {
+                c.list(table_action)?
+            }
+            ObjectKind::Sequence => vec![AlterAction::Sequence(sequence_options(c)?)],
+            ObjectKind::Type if c.take(&["add", "value"]) => vec![add_value(c)?],
+            ObjectKind::Type => c.list(attribute_action)?,
+            ObjectKind::Domain => vec![domain_action(c)?],
+            ObjectKind::Database => return Err(SqlError::not_built("this form of ALTER DATABASE")),
+            ObjectKind::Extension if c.take(&["update"]) => {
+                let version = if c.take(&["to"]) { Some(version(c)?) } else { None };
+                vec![AlterAction::Update(version)]
+            }
+            ObjectKind::Extension if matches!(c.word(), Some("add" | "drop")) => {
+                return Err(SqlError::not_built("ALTER EXTENSION ADD and DROP"));
+            }
+            ObjectKind::Collation => {
+                c.expect(&["refresh", "version"])?;
+                vec![AlterAction::Update(None)]
+            }
+            ObjectKind::Schema | ObjectKind::Role | ObjectKind::Function | ObjectKind::Extension => {
+                return Err(c.error());
+            }
+        },
+    };
+    Ok(Some(Definition::Alter { kind, name, if_exists, actions }))
+}
+
+/// An extension's version: a word or a string.
+pub(super) fn version(c: &mut Cursor<'_>) -> Result<String> {
+    match c.peek() {
+        Some(Token::SingleQuotedString(_)) => c.string(),
+        _ => c.label(),
+    }
+}
+
+/// The actions that stand alone in their statement: RENAME and SET SCHEMA; OWNER TO may have others
+/// beside it for tables.
+pub(super) fn shared(c: &mut Cursor<'_>) -> Result<Option<AlterAction>> {
+    if c.take(&["rename"]) {
+        return rename(c).map(Some);
+    }
+    if c.take(&["set", "schema"]) {
+        return Ok(Some(AlterAction::SetSchema(c.ident()?)));
+    }
+    if c.word() == Some("owner") {
+        let start = c.at;
+        let action = owner(c)?;
+        if c.at_end() {
+            return Ok(Some(action));
+        }
+        c.at = start;
+    }
+    Ok(None)
+}
+
+fn rename(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    if c.take(&["to"]) {
+        return Ok(AlterAction::Rename(c.ident()?));
+    }
+    if c.take(&["constraint"]) {
+        let name = c.ident()?;
+        c.expect(&["to"])?;
+        return Ok(AlterAction::RenameConstraint { name, to: c.ident()? });
+    }
+    if c.take(&["value"]) {
+        let label = c.string()?;
+        c.expect(&["to"])?;
+        return Ok(AlterAction::RenameValue { label, to: c.string()? });
+    }
+    if !c.take(&["column"]) {
+        c.take(&["attribute"]);
+    }
+    let name = c.ident()?;
+    c.expect(&["to"])?;
+    let to = c.ident()?;
+    c.cascade();
+    Ok(AlterAction::RenameColumn { name, to })
+}
+
+fn owner(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    c.expect(&["owner", "to"])?;
+    role_name(c).map(AlterAction::OwnerTo)
+}
+
+fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    match c.word() {
+        Some("add") => add(c),
+        Some("drop") => drop(c),
+        Some("alter") if c.word_at(1) == Some("constraint") => alter_constraint(c),
+        Some("alter") => {
+            c.at += 1;
+            c.take(&["column"]);
+            column_action(c)
+        }
+        Some("validate") => {
+            c.expect(&["validate", "constraint"])?;
+            Ok(AlterAction::ValidateConstraint(c.ident()?))
+        }
+        Some("owner") => owner(c),
+        Some("cluster") => {
+            c.expect(&["cluster", "on"])?;
+            Ok(AlterAction::ClusterOn(Some(c.ident()?)))
+        }
+        Some("set") if c.take(&["set", "without", "cluster"]) => Ok(AlterAction::ClusterOn(None)),
+        Some("set") if c.word_at(1) == Some("tablespace") => {
+            c.at += 2;
+            check_tablespace(&c.name()?)?;
+            Ok(AlterAction::SetOptions(vec![]))
+        }
+        Some("set") if c.word_at(1).is_none() => {
+            c.at += 1;
+            Ok(AlterAction::SetOptions(options(c)?))
+        }
+        Some("reset") => {
+            c.at += 1;
+            c.expect_token(&Token::LParen)?;
+            let names = c.list(Cursor::label)?;
+            c.expect_token(&Token::RParen)?;
+            Ok(AlterAction::ResetOptions(names))
+        }
+        Some("of") => {
+            c.at += 1;
+            Ok(AlterAction::OfType(Some(c.object_name()?)))
+        }
+        Some("not") if c.take(&["not", "of"]) => Ok(AlterAction::OfType(None)),
+        Some("replica") if c.word_at(1) == Some("identity") => replica_identity(c),
+        Some("enable" | "disable" | "force" | "no") => match row_security(c) {
+            Some(action) => Ok(action),
+            None => triggers(c)?.ok_or_else(|| unbuilt(c)),
+        },
+        Some(_) => Err(unbuilt(c)),
+        None => Err(c.error()),
+    }
+}
+
+fn replica_identity(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    c.expect(&["replica", "identity"])?;
+    let (identity, index) = match () {
+        () if c.take(&["default"]) => (ReplicaIdentity::PrimaryKey, None),
+        () if c.take(&["full"]) => (ReplicaIdentity::Full, None),
+        () if c.take(&["nothing"]) => (ReplicaIdentity::Nothing, None),
+        () => {
+            c.expect(&["using", "index"])?;
+            (ReplicaIdentity::Index, Some(c.ident()?))
+        }
+    };
+    Ok(AlterAction::ReplicaIdentity { identity, index })
+}
+
+fn row_security(c: &mut Cursor<'_>) -> Option<AlterAction> {
+    const FORMS: [(&[&str], bool, bool); 4] = [
+        (&["enable"], false, true),
+        (&["disable"], false, false),
+        (&["force"], true, true),
+        (&["no", "force"], true, false),
+    ];
+    let form = |(words, ..): &&(&[&str], bool, bool)| {
+        let all: Vec<&str> = words.iter().copied().chain(["row", "level", "security"]).collect();
+        c.take(&all)
+    };
+    FORMS.iter().find(form).map(|(_, force, on)| AlterAction::RowSecurity { force: *force, on: *on })
+}
+
+/// `{DISABLE | ENABLE [REPLICA | ALWAYS]} TRIGGER …`; `None`: another action.
+fn triggers(c: &mut Cursor<'_>) -> Result<Option<AlterAction>> {
+    const FORMS: [(&[&str], Option<Fires>); 4] = [
+        (&["disable", "trigger"], None),
+        (&["enable", "trigger"], Some(Fires::Origin)),
+        (&["enable", "replica", "trigger"], Some(Fires::Replica)),
+        (&["enable", "always", "trigger"], Some(Fires::Always)),
+    ];
+    let Some((_, fires)) = FORMS.iter().find(|(words, _)| c.take(words)) else { return Ok(None) };
+    let takes_several = matches!(fires, None | Some(Fires::Origin));
+    let which = match () {
+        () if takes_several && c.take(&["all"]) => Triggers::All,
+        () if takes_several && c.take(&["user"]) => Triggers::User,
+        () => Triggers::Named(c.ident()?),
+    };
+    Ok(Some(AlterAction::Triggers { fires: *fires, which }))
+}
+
+/// 0A000 for an action that PostgreSQL has; a syntax error for one that it has not.
+fn unbuilt(c: &Cursor<'_>) -> SqlError {
+    const KNOWN: [&str; 12] = [
+        "set", "enable", "disable", "force", "no", "inherit", "of", "not", "replica", "attach", "detach",
+        "depends",
+    ];
+    match c.word() {
+        Some(word) if KNOWN.contains(&word) => {
+            let words: Vec<String> = (0..3).map_while(|n| c.word_at(n)).map(str::to_uppercase).collect();
+            SqlError::not_built(format!("ALTER TABLE ... {}", words.join(" ")))
+        }
+        _ => c.error(),
+    }
+}
+
+fn add(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    c.expect(&["add"])?;
+    let is_constraint = match c.word() {
+        Some("constraint" | "unique" | "check" | "foreign" | "primary") => true,
+        Some("exclude") => {
+            matches!(c.tokens.get(c.at + 1).map(|t| &t.token), Some(Token::LParen))
+                || c.word_at(1) == Some("using")
+        }
+        _ => false,
+    };
+    if is_constraint {
+        let constraint = c.part(|p| p.parse_optional_table_constraint())?;
+        let constraint = Box::new(constraint.ok_or_else(|| c.error())?);
+        let not_valid = c.take(&["not", "valid"]);
+        return Ok(AlterAction::AddConstraint { constraint, not_valid });
+    }
+    c.take(&["column"]);
+    let if_not_exists = c.take(&["if", "not", "exists"]);
+    let column = Box::new(c.part(|p| p.parse_column_def())?);
+    Ok(AlterAction::AddColumn { if_not_exists, column })
+}
+
+fn drop(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    c.expect(&["drop"])?;
+    let constraint = c.take(&["constraint"]);
+    if !constraint {
+        c.take(&["column"]);
+    }
+    let if_exists = c.take(&["if", "exists"]);
+    let name = c.ident()?;
+    let cascade = c.cascade();
+    Ok(if constraint {
+        AlterAction::DropConstraint { name, if_exists, cascade }
+    } else {
+        AlterAction::DropColumn { name, if_exists, cascade }
+    })
+}
+
+fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    c.expect(&["alter", "constraint"])?;
+    let name = c.ident()?;
+    let given = c.part(|p| p.parse_constraint_characteristics())?.unwrap_or_default();
+    let initially_deferred = given.initially == Some(sqlparser::ast::DeferrableInitial::Deferred);
+    let deferrable = given.deferrable.unwrap_or(initially_deferred);
+    Ok(AlterAction::AlterConstraint { name, deferrable, initially_deferred })
+}
+
+fn column_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    let column = c.ident()?;
+    if c.take(&["type"]) || c.take(&["set", "data", "type"]) {
+        return set_type(c, column);
+    }
+    if c.take(&["add", "generated"]) {
+        let always = identity_kind(c)?;
+        c.expect(&["as", "identity"])?;
+        return Ok(AlterAction::AddIdentity { column, always, options: in_parentheses(c)? });
+    }
+    if matches!((c.word(), c.word_at(1)), (Some("restart"), _) | (Some("set"), Some("generated")))
+        || sets_sequence(c)
+    {
+        return set_identity(c, column);
+    }
+    if c.take(&["drop", "identity"]) {
+        return Ok(AlterAction::DropIdentity { column, if_exists: c.take(&["if", "exists"]) });
+    }
+    if c.take(&["drop", "expression"]) {
+        return Ok(AlterAction::DropExpression { column, if_exists: c.take(&["if", "exists"]) });
+    }
+    match hint(c)? {
+        Some(hint) => Ok(AlterAction::Hint { column, hint }),
+        None => default_or_null(c, Some(column)),
+    }
+}
+
+fn hint(c: &mut Cursor<'_>) -> Result<Option<ColumnHint>> {
+    Ok(Some(match () {
+        () if c.take(&["set", "statistics"]) => {
+            ColumnHint::Statistics(c.integer()?.ok_or_else(|| c.error())?)
+        }
+        () if c.take(&["set", "storage"]) => ColumnHint::Storage(c.label()?),
+        () if c.take(&["set", "compression"]) => ColumnHint::Compression(c.label()?),
+        () => return Ok(None),
+    }))
+}
+
+fn default_or_null(c: &mut Cursor<'_>, column: Option<Ident>) -> Result<AlterAction> {
+    if c.take(&["set", "default"]) {
+        return Ok(AlterAction::Default { column, value: Some(c.part(|p| p.parse_expr())?) });
+    }
+    if c.take(&["drop", "default"]) {
+        return Ok(AlterAction::Default { column, value: None });
+    }
+    if c.take(&["set", "not", "null"]) {
+        return Ok(AlterAction::NotNull { column, on: true });
+    }
+    if c.take(&["drop", "not", "null"]) {
+        return Ok(AlterAction::NotNull { column, on: false });
+    }
+    Err(c.error())
+}
+
+fn set_type(c: &mut Cursor<'_>, column: Ident) -> Result<AlterAction> {
+    let ty = c.part(|p| p.parse_data_type())?;
+    let collation = if c.take(&["collate"]) { Some(c.object_name()?) } else { None };
+    let using = if c.take(&["using"]) { Some(c.part(|p| p.parse_expr())?) } else { None };
+    Ok(AlterAction::SetType { column, ty, collation, using })
+}
+
+/// `ALWAYS | BY DEFAULT`.
+fn identity_kind(c: &mut Cursor<'_>) -> Result<bool> {
+    if c.take(&["always"]) {
+        return Ok(true);
+    }
+    c.expect(&["by", "default"])?;
+    Ok(false)
+}
+
+fn in_parentheses(c: &mut Cursor<'_>) -> Result<Vec<super::SequenceOption>> {
+    if !c.take_token(&Token::LParen) {
+        return Ok(vec![]);
+    }
+    let options = sequence_options(c)?;
+    c.expect_token(&Token::RParen)?;
+    Ok(options)
+}
+
+/// `SET` before an option of a sequence.
+fn sets_sequence(c: &Cursor<'_>) -> bool {
+    c.word() == Some("set")
+        && matches!(
+            c.word_at(1),
+            Some("increment" | "minvalue" | "maxvalue" | "start" | "cache" | "cycle" | "no" | "restart")
+        )
+}
+
+/// `{ SET GENERATED … | SET sequence_option | RESTART … } …`.
+fn set_identity(c: &mut Cursor<'_>, column: Ident) -> Result<AlterAction> {
+    let (mut always, mut all) = (None, vec![]);
+    loop {
+        if c.take(&["set", "generated"]) {
+            always = Some(identity_kind(c)?);
+        } else if c.word() == Some("restart") || sets_sequence(c) {
+            c.take(&["set"]);
+            all.extend(super::sequence_option(c)?);
+        } else {
+            return Ok(AlterAction::SetIdentity { column, always, options: all });
+        }
+    }
+}
+
+/// An action on an attribute of a composite type. CASCADE would change typed tables, too.
+fn attribute_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    let action = if c.take(&["add", "attribute"]) {
+        AlterAction::AddColumn { if_not_exists: false, column: Box::new(attribute(c)?) }
+    } else if c.take(&["drop", "attribute"]) {
+        let if_exists = c.take(&["if", "exists"]);
+        AlterAction::DropColumn { name: c.ident()?, if_exists, cascade: false }
+    } else {
+        c.expect(&["alter", "attribute"])?;
+        let column = c.ident()?;
+        if !c.take(&["set", "data", "type"]) {
+            c.expect(&["type"])?;
+        }
+        set_type(c, column)?
+    };
+    c.cascade();
+    Ok(action)
+}
+
+/// What follows ADD VALUE.
+fn add_value(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    let if_not_exists = c.take(&["if", "not", "exists"]);
+    let label = c.string()?;
+    let place = if c.take(&["before"]) {
+        Some((ValuePlace::Before, c.string()?))
+    } else if c.take(&["after"]) {
+        Some((ValuePlace::After, c.string()?))
+    } else {
+        None
+    };
+    Ok(AlterAction::AddValue { label, if_not_exists, place })
+}
+
+fn domain_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    match (c.word(), c.word_at(1)) {
+        (Some("add"), _) => add(c),
+        (Some("drop"), Some("constraint")) => drop(c),
+        (Some("validate"), _) => {
+            c.expect(&["validate", "constraint"])?;
+            Ok(AlterAction::ValidateConstraint(c.ident()?))
+        }
+        _ => default_or_null(c, None),
+    }
+}

@@ -1,0 +1,314 @@
+//! CREATE DATABASE, CREATE EXTENSION, CREATE VIEW, CREATE TABLE AS, SELECT INTO, CREATE SEQUENCE, CREATE TYPE, CREATE DOMAIN.
+
+use super::{
+    CreateDomain, CreateExtension, CreateTableAs, CreateView, Definition, alter, attribute, cast, function,
+    option_value, options, parameters, policy, saga, sequence_options,
+};
+use crate::access::role_name;
+use crate::cursor::Cursor;
+use crate::place::check_tablespace;
+use crate::words::OnCommit;
+use crate::{Body, Statement, statement};
+use sql_types::{Result, SqlError};
+use sqlparser::ast::ColumnOption;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+/// CREATE of what this family reads.
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    c.expect(&["create"])?;
+    let or_replace = c.take(&["or", "replace"]);
+    // GLOBAL and LOCAL have no effect before TEMPORARY.
+    let _ = c.take(&["global"]) || c.take(&["local"]);
+    let temporary = c.take(&["temp"]) || c.take(&["temporary"]);
+    let misplaced = match c.word() {
+        Some("database" | "materialized" | "type" | "domain" | "policy" | "statistics") => {
+            or_replace || temporary
+        }
+        Some("table" | "sequence") => or_replace,
+        Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
+        Some("extension" | "cast" | "collation") => or_replace || temporary,
+        _ => false,
+    };
+    if misplaced {
+        return Err(c.error());
+    }
+    Ok(if c.take(&["database"]) {
+        Some(database(c)?)
+    } else if c.take(&["view"]) {
+        Some(view(c, or_replace, temporary)?)
+    } else if c.take(&["materialized", "view"]) {
+        Some(table_as(c, false, true)?)
+    } else if c.word() == Some("table") && is_from_query(c) {
+        c.at += 1;
+        Some(table_as(c, temporary, false)?)
+    } else if c.take(&["sequence"]) {
+        let if_not_exists = c.take(&["if", "not", "exists"]);
+        let name = c.object_name()?;
+        Some(Definition::CreateSequence { name, temporary, if_not_exists, options: sequence_options(c)? })
+    } else if c.take(&["type"]) {
+        Some(new_type(c)?)
+    } else if c.take(&["domain"]) {
+        Some(domain(c)?)
+    } else if c.take(&["extension"]) {
+        Some(extension(c)?)
+    } else if c.take(&["saga"]) {
+        Some(saga::create(c, or_replace)?)
+    } else if let Some(definition) = policy::create(c)? {
+        Some(definition)
+    } else if let Some(definition) = cast::create(c)? {
+        Some(definition)
+    } else if c.take(&["aggregate"]) {
+        Some(parameters::aggregate(c, or_replace)?)
+    } else if c.take(&["collation"]) {
+        Some(parameters::collation(c)?)
+    } else if c.word() == Some("operator") {
+        return Err(SqlError::not_built("CREATE OPERATOR"));
+    } else {
+        function::create(c, or_replace)?
+    })
+}
+
+/// Whether CREATE TABLE has an AS outside of all parentheses: only a query can follow it.
+fn is_from_query(c: &Cursor<'_>) -> bool {
+    outside(&c.tokens[c.at..], "as").is_some()
+}
+
+/// The first place of an unquoted word outside of parentheses.
+fn outside(tokens: &[TokenWithSpan], word: &str) -> Option<usize> {
+    let mut depth = 0_i32;
+    tokens.iter().position(|t| {
+        match &t.token {
+            Token::LParen => depth += 1,
+            Token::RParen => depth -= 1,
+            Token::Word(w) => return depth == 0 && w.quote_style.is_none() && w.value == word,
+            _ => {}
+        }
+        false
+    })
+}
+
+/// `CREATE DATABASE name [WITH] [option [=] value …]`.
+fn database(c: &mut Cursor<'_>) -> Result<Definition> {
+    let name = c.object_name()?;
+    c.take(&["with"]);
+    let (mut owner, mut options) = (None, vec![]);
+    while !c.at_end() {
+        let option =
+            if c.take(&["connection", "limit"]) { "connection limit".to_owned() } else { c.label()? };
+        c.take_token(&Token::Eq);
+        match &*option {
+            _ if c.take(&["default"]) => {}
+            "owner" => owner = Some(role_name(c)?),
+            _ => options.push((option, option_value(c)?)),
+        }
+    }
+    Ok(Definition::CreateDatabase { name, owner, options })
+}
+
+/// `CREATE EXTENSION [IF NOT EXISTS] name [WITH] [SCHEMA schema] [VERSION version] [CASCADE]`.
+fn extension(c: &mut Cursor<'_>) -> Result<Definition> {
+    let if_not_exists = c.take(&["if", "not", "exists"]);
+    let name = c.ident()?;
+    c.take(&["with"]);
+    let (mut schema, mut version) = (None, None);
+    while !c.at_end() {
+        if c.take(&["schema"]) {
+            schema = Some(c.ident()?);
+        } else if c.take(&["version"]) {
+            version = Some(alter::version(c)?);
+        } else if !c.take(&["cascade"]) {
+            return Err(c.error());
+        }
+    }
+    Ok(Definition::CreateExtension(CreateExtension { name, if_not_exists, schema, version }))
+}
+
+fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definition> {
+    let name = c.object_name()?;
+    let columns = column_names(c)?;
+    let options = if c.take(&["with"]) { options(c)? } else { vec![] };
+    c.expect(&["as"])?;
+    let mut end = c.tokens.len();
+    let ends_with = |words: &[&str]| {
+        let tail = c.tokens.len().checked_sub(words.len()).map(|at| &c.tokens[at..]);
+        tail.is_some_and(|tail| {
+            tail.iter().zip(words).all(
+                |(t, word)| matches!(&t.token, Token::Word(w) if w.quote_style.is_none() && w.value == *word),
+            )
+        })
+    };
+    let forms: [&[&str]; 3] = [
+        &["with", "check", "option"],
+        &["with", "cascaded", "check", "option"],
+        &["with", "local", "check", "option"],
+    ];
+    let check_option = forms.iter().find(|words| ends_with(words));
+    end -= check_option.map_or(0, |words| words.len());
+    let query = query(c, end)?;
+    c.at = c.tokens.len();
+    Ok(Definition::CreateView(CreateView {
+        name,
+        or_replace,
+        temporary,
+        columns,
+        options,
+        query,
+        check_option: check_option.is_some(),
+    }))
+}
+
+/// `[(a, b)]`.
+fn column_names(c: &mut Cursor<'_>) -> Result<Vec<sqlparser::ast::Ident>> {
+    if !c.take_token(&Token::LParen) {
+        return Ok(vec![]);
+    }
+    let names = c.list(Cursor::ident)?;
+    c.expect_token(&Token::RParen)?;
+    Ok(names)
+}
+
+/// The query from here up to token `end`.
+fn query(c: &Cursor<'_>, end: usize) -> Result<Box<Statement>> {
+    let tokens = c.tokens.get(c.at..end).unwrap_or_default().to_vec();
+    if tokens.is_empty() {
+        return Err(c.error());
+    }
+    let query = statement(c.text, tokens, c.end)?;
+    match &query.body {
+        Body::Bindable(tree) if matches!(**tree, sqlparser::ast::Statement::Query(_)) => Ok(Box::new(query)),
+        _ => Err(c.error()),
+    }
+}
+
+fn table_as(c: &mut Cursor<'_>, temporary: bool, materialized: bool) -> Result<Definition> {
+    let if_not_exists = c.take(&["if", "not", "exists"]);
+    let name = c.object_name()?;
+    let columns = column_names(c)?;
+    if c.take(&["using"]) && c.label()? != "heap" {
+        return Err(sql_types::SqlError::not_built("CREATE TABLE AS ... USING"));
+    }
+    let options = if c.take(&["with"]) { options(c)? } else { vec![] };
+    let on_commit = on_commit(c)?;
+    if c.take(&["tablespace"]) {
+        check_tablespace(&c.label()?)?;
+    }
+    c.expect(&["as"])?;
+    if c.word() == Some("execute") {
+        return Err(sql_types::SqlError::not_built("CREATE TABLE AS EXECUTE"));
+    }
+    let word = |from_end: usize| {
+        let at = c.tokens.len().checked_sub(from_end)?;
+        match &c.tokens[at].token {
+            Token::Word(w) if w.quote_style.is_none() => Some(w.value.as_str()),
+            _ => None,
+        }
+    };
+    let (with_data, tail) = match (word(3), word(2), word(1)) {
+        (Some("with"), Some("no"), Some("data")) => (false, 3),
+        (_, Some("with"), Some("data")) => (true, 2),
+        _ => (true, 0),
+    };
+    let query = query(c, c.tokens.len() - tail)?;
+    c.at = c.tokens.len();
+    Ok(Definition::CreateTableAs(CreateTableAs {
+        name,
+        if_not_exists,
+        temporary,
+        materialized,
+        columns,
+        options,
+        on_commit,
+        query,
+        with_data,
+    }))
+}
+
+fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
+    if !c.take(&["on", "commit"]) {
+        return Ok(OnCommit::PreserveRows);
+    }
+    if c.take(&["drop"]) {
+        return Ok(OnCommit::Drop);
+    }
+    if c.take(&["delete", "rows"]) {
+        return Ok(OnCommit::DeleteRows);
+    }
+    c.expect(&["preserve", "rows"])?;
+    Ok(OnCommit::PreserveRows)
+}
+
+/// `SELECT … INTO table FROM …`: the query without its INTO, and the table.
+pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
+    let Some(at) = outside(c.tokens, "into") else { return Ok(None) };
+    // `INSERT INTO` behind a WITH is none; an INTO as a column's label follows AS.
+    let before = at.checked_sub(1).map(|before| &c.tokens[before].token);
+    let word = |token: &Token, is: &str| matches!(token, Token::Word(w) if w.value == is);
+    if before.is_none_or(|token| word(token, "insert") || word(token, "as") || word(token, "merge")) {
+        return Ok(None);
+    }
+    // Behind FROM it is a syntax error. `IS DISTINCT FROM` has a word of the same name.
+    let from = outside(&c.tokens[..at], "from");
+    if from.is_some_and(|from| from == 0 || !word(&c.tokens[from - 1].token, "distinct")) {
+        return Ok(None);
+    }
+    let mut target = Cursor::new(c.text, c.tokens, c.end);
+    target.at = at + 1;
+    let temporary = target.take(&["temp"]) || target.take(&["temporary"]);
+    target.take(&["table"]);
+    let name = target.object_name()?;
+    let tokens = c.tokens[..at].iter().chain(&c.tokens[target.at..]).cloned().collect();
+    Ok(Some(Definition::CreateTableAs(CreateTableAs {
+        name,
+        if_not_exists: false,
+        temporary,
+        materialized: false,
+        columns: vec![],
+        options: vec![],
+        on_commit: OnCommit::PreserveRows,
+        query: Box::new(statement(c.text, tokens, c.end)?),
+        with_data: true,
+    })))
+}
+
+fn new_type(c: &mut Cursor<'_>) -> Result<Definition> {
+    let name = c.object_name()?;
+    if !c.take(&["as"]) {
+        return Err(sql_types::SqlError::not_built("a base type or shell type"));
+    }
+    if c.take(&["range"]) {
+        return Ok(Definition::CreateRange { name, parameters: parameters::list(c)? });
+    }
+    let is_enum = c.take(&["enum"]);
+    if !is_enum {
+        return Ok(Definition::CreateComposite { name, attributes: c.items_in_parentheses(attribute)? });
+    }
+    Ok(Definition::CreateEnum { name, labels: c.items_in_parentheses(Cursor::string)? })
+}
+
+fn domain(c: &mut Cursor<'_>) -> Result<Definition> {
+    let name = c.object_name()?;
+    c.take(&["as"]);
+    let base = c.part(|p| p.parse_data_type())?;
+    let mut domain =
+        CreateDomain { name, base, collation: None, default: None, not_null: false, checks: vec![] };
+    while !c.at_end() {
+        let constraint = if c.take(&["constraint"]) { Some(c.ident()?) } else { None };
+        match c.part(|p| p.parse_optional_column_option())? {
+            Some(ColumnOption::Default(value)) => domain.default = Some(value),
+            Some(ColumnOption::NotNull) => domain.not_null = true,
+            Some(ColumnOption::Null) => domain.not_null = false,
+            Some(ColumnOption::Check(check)) => domain.checks.push((constraint, *check.expr)),
+            Some(ColumnOption::Collation(name)) => domain.collation = Some(name),
+            _ => return Err(c.error()),
+        }
+    }
+    Ok(Definition::CreateDomain(domain))
+}
+
+/// `( expression )`.
+pub(super) fn condition(c: &mut Cursor<'_>) -> Result<sqlparser::ast::Expr> {
+    c.expect_token(&Token::LParen)?;
+    let expr = c.part(|p| p.parse_expr())?;
+    c.expect_token(&Token::RParen)?;
+    Ok(expr)
+}

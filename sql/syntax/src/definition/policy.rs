@@ -1,0 +1,128 @@
+//! CREATE, ALTER and DROP POLICY; CREATE and DROP STATISTICS.
+
+use super::{Definition, create};
+use crate::access::{RoleName, role_name};
+use crate::cursor::Cursor;
+use crate::words::PolicyCommand;
+use sql_types::Result;
+use sqlparser::ast::{Expr, Ident, ObjectName};
+use sqlparser::tokenizer::Token;
+
+#[derive(Clone, Debug)]
+pub struct CreatePolicy {
+    pub name: Ident,
+    pub table: ObjectName,
+    pub permissive: bool,
+    pub command: PolicyCommand,
+    pub terms: PolicyTerms,
+}
+
+/// What CREATE and ALTER POLICY have in common; `None`: not said.
+#[derive(Clone, Debug, Default)]
+pub struct PolicyTerms {
+    /// `None` in the list: PUBLIC.
+    pub roles: Option<Vec<Option<RoleName>>>,
+    pub using: Option<Expr>,
+    pub check: Option<Expr>,
+}
+
+#[derive(Clone, Debug)]
+pub struct CreateStatistics {
+    pub name: ObjectName,
+    pub if_not_exists: bool,
+    pub kinds: Vec<Ident>,
+    pub columns: Vec<Expr>,
+    pub table: ObjectName,
+}
+
+/// What follows CREATE; `None`: another object is created.
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    if c.take(&["policy"]) {
+        return policy(c).map(|create| Some(Definition::CreatePolicy(create)));
+    }
+    if c.take(&["statistics"]) {
+        return statistics(c).map(|create| Some(Definition::CreateStatistics(create)));
+    }
+    Ok(None)
+}
+
+fn policy(c: &mut Cursor<'_>) -> Result<CreatePolicy> {
+    let name = c.ident()?;
+    c.expect(&["on"])?;
+    let table = c.object_name()?;
+    let mut permissive = true;
+    if c.take(&["as"]) {
+        permissive = c.take(&["permissive"]);
+        if !permissive {
+            c.expect(&["restrictive"])?;
+        }
+    }
+    let mut command = PolicyCommand::All;
+    if c.take(&["for"]) {
+        let named = PolicyCommand::ALL.iter().find(|(_, word, _)| c.take(&[word.to_lowercase().as_str()]));
+        command = named.map(|(command, ..)| *command).ok_or_else(|| c.error())?;
+    }
+    Ok(CreatePolicy { name, table, permissive, command, terms: terms(c)? })
+}
+
+fn terms(c: &mut Cursor<'_>) -> Result<PolicyTerms> {
+    let mut terms = PolicyTerms::default();
+    if c.take(&["to"]) {
+        terms.roles = Some(c.list(|c| if c.take(&["public"]) { Ok(None) } else { role_name(c).map(Some) })?);
+    }
+    if c.take(&["using"]) {
+        terms.using = Some(create::condition(c)?);
+    }
+    if c.take(&["with", "check"]) {
+        terms.check = Some(create::condition(c)?);
+    }
+    Ok(terms)
+}
+
+fn statistics(c: &mut Cursor<'_>) -> Result<CreateStatistics> {
+    let if_not_exists = c.take(&["if", "not", "exists"]);
+    if c.word() == Some("on") {
+        return Err(c.error());
+    }
+    let name = c.object_name()?;
+    let mut kinds = vec![];
+    if c.take_token(&Token::LParen) {
+        kinds = c.list(Cursor::ident)?;
+        c.expect_token(&Token::RParen)?;
+    }
+    c.expect(&["on"])?;
+    let columns = c.list(|c| c.part(|p| p.parse_expr()))?;
+    c.expect(&["from"])?;
+    Ok(CreateStatistics { name, if_not_exists, kinds, columns, table: c.object_name()? })
+}
+
+/// What follows ALTER; `None`: another object is altered.
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    if !c.take(&["policy"]) {
+        return Ok(None);
+    }
+    let name = c.ident()?;
+    c.expect(&["on"])?;
+    let table = c.object_name()?;
+    let rename = if c.take(&["rename", "to"]) { Some(c.ident()?) } else { None };
+    Ok(Some(Definition::AlterPolicy { name, table, rename, terms: terms(c)? }))
+}
+
+/// What follows DROP; `None`: another object is dropped.
+pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    if c.take(&["policy"]) {
+        let if_exists = c.take(&["if", "exists"]);
+        let name = c.ident()?;
+        c.expect(&["on"])?;
+        let table = c.object_name()?;
+        c.cascade();
+        return Ok(Some(Definition::DropPolicy { name, table, if_exists }));
+    }
+    if c.take(&["statistics"]) {
+        let if_exists = c.take(&["if", "exists"]);
+        let names = c.list(Cursor::object_name)?;
+        c.cascade();
+        return Ok(Some(Definition::DropStatistics { names, if_exists }));
+    }
+    Ok(None)
+}

@@ -1,0 +1,331 @@
+//! Text to syntax: the `sqlparser` crate under our own dialect, and the statements it does not know.
+//!
+//! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
+//! - `split`: cuts a query string into statements and sends each to its reader.
+//! - `rewrite`: clauses that the crate does not read, in a form that it does; `locking`: FOR UPDATE and
+//!   its relatives among them.
+//! - `xml`: the same for the functions of SQL/XML.
+//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE.
+//! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
+//! - `dialect`: precedence, reserved words and expression forms for the crate.
+//! - `session`, `explain`, `copy`, `access`, `definition`: the statements read by hand, over a `cursor`.
+//! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
+//! - `words`: the small enums that statements and the catalog have in common.
+//!
+//! A `Statement` is classified once, here: what the binder binds, what changes the catalog, what the
+//! session answers itself, COPY. Session statements and COPY are parsed into the small enums below.
+
+pub mod access;
+pub mod alone;
+mod conflict;
+mod copy;
+mod cursor;
+pub mod definition;
+mod dialect;
+mod element;
+mod errors;
+pub mod escapes;
+mod explain;
+pub mod fingerprint;
+mod form;
+mod identity;
+pub mod keywords;
+pub mod lexer;
+mod locking;
+mod past;
+mod place;
+pub mod plpgsql;
+pub mod rewrite;
+mod session;
+mod shape;
+mod split;
+pub mod words;
+pub mod xml;
+
+pub use conflict::{ConflictElement, conflict_element};
+pub use cursor::Cursor;
+pub use definition::Definition;
+pub use element::element_of;
+pub use errors::too_deep;
+pub use identity::sequence_name;
+pub use locking::{LockName, read as read_locking};
+pub use plpgsql::ast::{Block, Piece};
+pub use plpgsql::{only_value, parse_function};
+pub use split::{data_type, expression, parse, with_deep_stack, with_expression};
+use split::{statement, with_parser};
+use std::sync::Arc;
+
+/// One statement of a query string.
+#[derive(Clone, Debug)]
+pub struct Statement {
+    pub body: Body,
+    /// The whole query string that it came in: error positions are offsets into it.
+    pub text: Arc<str>,
+    /// Where the statement stands in `text`, without the semicolon.
+    pub range: std::ops::Range<usize>,
+    /// The moment of AS OF SYSTEM TIME, as an expression. `None`: now.
+    pub as_of: Option<String>,
+    /// Deepest nesting of parentheses and the like: how much stack its trees need.
+    pub nesting: usize,
+}
+
+impl Statement {
+    /// Whether it may have parameters.
+    pub fn has_params(&self) -> bool {
+        self.text[self.range.clone()].contains('$')
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum Body {
+    /// SELECT, VALUES, TABLE, INSERT, UPDATE, DELETE, MERGE (with WITH), CALL: goes to the binder.
+    Bindable(Box<sqlparser::ast::Statement>),
+    /// What changes the catalog, as the crate reads it: CREATE TABLE, CREATE INDEX, TRUNCATE, …
+    Ddl(Box<sqlparser::ast::Statement>),
+    /// What changes the catalog, as we read it.
+    Definition(Box<Definition>),
+    /// GRANT, REVOKE, roles.
+    Access(Box<access::AccessStatement>),
+    Explain(Box<Explain>),
+    Session(Box<SessionStatement>),
+    Copy(Box<Copy>),
+}
+
+#[derive(Clone, Debug)]
+pub struct Explain {
+    pub analyze: bool,
+    pub verbose: bool,
+    pub costs: bool,
+    pub timing: bool,
+    /// Whether planning and execution times are shown.
+    pub summary: bool,
+    pub format: ExplainFormat,
+    pub statement: Statement,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExplainFormat {
+    Text,
+    Json,
+    Yaml,
+    Xml,
+}
+
+/// What a statement asks of the role.
+#[derive(Clone, Debug)]
+pub enum Right {
+    /// To own the table of that name.
+    Table(Vec<String>),
+    /// To be a superuser; otherwise permission is denied to do this.
+    Superuser(String),
+}
+
+/// Statements that the session answers itself.
+#[derive(Clone, Debug)]
+pub enum SessionStatement {
+    Begin {
+        modes: TransactionModes,
+        start: bool,
+    },
+    Commit {
+        chain: bool,
+    },
+    Rollback {
+        chain: bool,
+    },
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    SetTransaction {
+        modes: TransactionModes,
+        session: bool,
+    },
+    PrepareTransaction(String),
+    CommitPrepared(String),
+    RollbackPrepared(String),
+    SetSnapshot(String),
+    /// Known, answered 0A000 with this name. Who would not have the right to it is told that.
+    NotBuilt {
+        what: &'static str,
+        takes: Option<Right>,
+    },
+    SetConstraints {
+        /// Possibly qualified names; `None`: ALL.
+        names: Option<Vec<Vec<String>>>,
+        deferred: bool,
+    },
+    /// `values` is `None` for DEFAULT.
+    Set {
+        scope: SetScope,
+        name: String,
+        values: Option<Vec<String>>,
+    },
+    Reset {
+        name: Option<String>,
+    },
+    Show {
+        name: Option<String>,
+    },
+    Prepare {
+        name: String,
+        types: Vec<sqlparser::ast::DataType>,
+        statement: Box<Statement>,
+    },
+    Execute {
+        name: String,
+        args: Vec<sqlparser::ast::Expr>,
+    },
+    Deallocate {
+        name: Option<String>,
+    },
+    Declare {
+        name: String,
+        binary: bool,
+        scroll: Option<bool>,
+        hold: bool,
+        statement: Box<Statement>,
+    },
+    Fetch {
+        name: String,
+        direction: FetchDirection,
+        move_only: bool,
+    },
+    Close {
+        name: Option<String>,
+    },
+    Discard(Discard),
+    Listen(String),
+    Unlisten(Option<String>),
+    Notify {
+        channel: String,
+        payload: String,
+    },
+    LockTable(LockTable),
+    /// CHECKPOINT, VACUUM, ANALYZE, …: accepted where they can do what they say.
+    Checkpoint,
+    Vacuum {
+        vacuum: bool,
+        analyze: bool,
+        tables: Vec<Vec<String>>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LockTable {
+    pub tables: Vec<Vec<String>>,
+    pub mode: txn::TableMode,
+    pub nowait: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionModes {
+    pub isolation: Option<Isolation>,
+    pub read_only: Option<bool>,
+    pub deferrable: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Isolation {
+    ReadUncommitted,
+    ReadCommitted,
+    RepeatableRead,
+    Serializable,
+}
+
+impl Isolation {
+    /// As settings and SHOW write it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Isolation::ReadUncommitted => "read uncommitted",
+            Isolation::ReadCommitted => "read committed",
+            Isolation::RepeatableRead => "repeatable read",
+            Isolation::Serializable => "serializable",
+        }
+    }
+
+    /// Whether all statements of a transaction read one snapshot.
+    pub fn keeps_snapshot(self) -> bool {
+        matches!(self, Isolation::RepeatableRead | Isolation::Serializable)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetScope {
+    Session,
+    Local,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Discard {
+    All,
+    Plans,
+    Sequences,
+    Temp,
+}
+
+/// How far FETCH and MOVE go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchDirection {
+    /// NEXT is `Forward(Some(1))`, FORWARD ALL `Forward(None)`.
+    Forward(Option<i64>),
+    Backward(Option<i64>),
+    Absolute(i64),
+    Relative(i64),
+}
+
+/// COPY, both ways.
+#[derive(Clone, Debug)]
+pub struct Copy {
+    pub target: CopyTarget,
+    pub from: bool,
+    pub endpoint: CopyEndpoint,
+    pub options: CopyOptions,
+    /// COPY … FROM … WHERE.
+    pub filter: Option<sqlparser::ast::Expr>,
+}
+
+#[derive(Clone, Debug)]
+pub enum CopyTarget {
+    Table { name: Vec<String>, at: usize, columns: Vec<String> },
+    Query(Box<Statement>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CopyEndpoint {
+    Client,
+    File(String),
+    Program(String),
+}
+
+/// Options as written; the defaults depend on the format.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CopyOptions {
+    pub format: CopyFormat,
+    pub freeze: bool,
+    pub delimiter: Option<String>,
+    pub null: Option<String>,
+    pub header: CopyHeader,
+    pub quote: Option<String>,
+    pub escape: Option<String>,
+    /// `None`: not given; empty: `*`.
+    pub force_quote: Option<Vec<String>>,
+    pub force_not_null: Vec<String>,
+    pub force_null: Vec<String>,
+    pub encoding: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CopyFormat {
+    #[default]
+    Text,
+    Csv,
+    Binary,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CopyHeader {
+    #[default]
+    No,
+    Yes,
+    Match,
+}

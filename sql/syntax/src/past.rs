@@ -1,0 +1,27 @@
+//! `AS OF SYSTEM TIME moment`: behind the tables of a query, or among the modes of BEGIN. It belongs to the whole
+//! statement, whose reader does not see it.
+
+use super::rewrite::word_at;
+use super::split::parse_part;
+use crate::lexer::{end_of, offset_of};
+use sql_types::Result;
+use sqlparser::tokenizer::TokenWithSpan;
+use std::sync::Arc;
+
+/// Takes the clause out of a statement; the text of its moment.
+pub(super) fn take(text: &Arc<str>, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<Option<String>> {
+    const CLAUSE: [&str; 4] = ["as", "of", "system", "time"];
+    if !matches!(word_at(tokens, 0), "select" | "with" | "values" | "table" | "begin" | "start") {
+        return Ok(None);
+    }
+    let stands = |at: usize| CLAUSE.iter().enumerate().all(|(i, word)| word_at(tokens, at + i) == *word);
+    let Some(start) = (1..tokens.len()).find(|at| stands(*at)) else { return Ok(None) };
+    let moment = start + CLAUSE.len();
+    let (_, used) = parse_part(text, &tokens[moment..], end, |parser| parser.parse_expr())?;
+    let last = moment + used - 1;
+    let from = tokens.get(moment).and_then(|token| offset_of(token.span)).unwrap_or(end);
+    let to = tokens.get(last).and_then(|token| end_of(token.span)).unwrap_or(end);
+    let written = text[from..to].to_owned();
+    tokens.drain(start..=last);
+    Ok(Some(written))
+}

@@ -1,0 +1,149 @@
+//! The choices that statements name and descriptors keep: the parser and the catalog share them. Their variants' names
+//! are stored. `privileges` has those of GRANT.
+
+mod privileges;
+
+pub use privileges::{ObjectKind, Privileges};
+
+use serde::{Deserialize, Serialize};
+use txn::LockMode;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OnCommit {
+    #[default]
+    PreserveRows,
+    DeleteRows,
+    Drop,
+}
+
+/// What tells a replica which row was changed: kept and shown. An index says itself that it is meant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplicaIdentity {
+    #[default]
+    PrimaryKey,
+    Index,
+    Full,
+    Nothing,
+}
+
+/// Whether the check of a constraint can wait for the end of the transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Deferral {
+    /// NOT DEFERRABLE. A unique key is checked row by row.
+    #[default]
+    Never,
+    /// DEFERRABLE: at the end of each statement, unless SET CONSTRAINTS says otherwise.
+    OnRequest,
+    /// DEFERRABLE INITIALLY DEFERRED.
+    Initially,
+}
+
+impl Deferral {
+    pub fn is_deferrable(self) -> bool {
+        self != Deferral::Never
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TriggerTiming {
+    Before,
+    After,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TriggerEvent {
+    Insert,
+    Update,
+    Delete,
+    Truncate,
+}
+
+/// In which sessions a trigger runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fires {
+    #[default]
+    Origin,
+    /// Where `session_replication_role` is `replica`.
+    Replica,
+    Always,
+}
+
+/// The statements that a policy is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PolicyCommand {
+    #[default]
+    All,
+    Select,
+    Insert,
+    Update,
+    Delete,
+}
+
+impl PolicyCommand {
+    /// All of them with their word and the letter of `pg_policy`.
+    pub const ALL: [(PolicyCommand, &'static str, char); 5] = [
+        (PolicyCommand::All, "ALL", '*'),
+        (PolicyCommand::Select, "SELECT", 'r'),
+        (PolicyCommand::Insert, "INSERT", 'a'),
+        (PolicyCommand::Update, "UPDATE", 'w'),
+        (PolicyCommand::Delete, "DELETE", 'd'),
+    ];
+
+    pub fn includes(self, command: PolicyCommand) -> bool {
+        self == PolicyCommand::All || self == command
+    }
+
+    pub fn word_and_letter(self) -> (&'static str, char) {
+        Self::ALL
+            .iter()
+            .find(|(known, ..)| *known == self)
+            .map_or(("", ' '), |(_, word, letter)| (word, *letter))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FunctionLanguage {
+    Sql,
+    PlPgSql,
+    /// The body is the name of a kernel. Only the server makes such functions.
+    Internal,
+}
+
+/// Weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockStrength {
+    KeyShare,
+    Share,
+    NoKeyUpdate,
+    Update,
+}
+
+impl LockStrength {
+    /// As the clause is written.
+    pub fn clause(self) -> &'static str {
+        match self {
+            LockStrength::KeyShare => "FOR KEY SHARE",
+            LockStrength::Share => "FOR SHARE",
+            LockStrength::NoKeyUpdate => "FOR NO KEY UPDATE",
+            LockStrength::Update => "FOR UPDATE",
+        }
+    }
+}
+
+/// How a prepared transaction ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    Commit,
+    Rollback,
+}
+
+impl From<LockStrength> for LockMode {
+    fn from(strength: LockStrength) -> LockMode {
+        match strength {
+            LockStrength::KeyShare => LockMode::KeyShare,
+            LockStrength::Share => LockMode::Share,
+            LockStrength::NoKeyUpdate => LockMode::NoKeyUpdate,
+            LockStrength::Update => LockMode::Update,
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! What every layer of SQL speaks of: values, their types, and errors. Nothing here knows a statement or a session.
+//!
+//! - `types`: values with their text form, binary form and order.
+//! - `registry`: the built-in types, functions, operators and casts, as rows of PostgreSQL's own catalogs.
+//! - `error` with `sqlstate`; `oid`; `quote`: names and literals as SQL writes them; `regex`: PostgreSQL's regular expressions.
+
+pub mod error;
+pub mod oid;
+pub mod quote;
+pub mod regex;
+pub mod registry;
+pub mod sqlstate;
+pub mod types;
+
+pub use error::{Result, SqlError};
+pub use oid::Oid;
+pub use sqlstate::SqlState;

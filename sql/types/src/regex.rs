@@ -1,0 +1,227 @@
+//! PostgreSQL's regular expressions: which text matches, and which part of it.
+//!
+//! 1. `parse` reads the three flavours' common core, the advanced one, into a tree (`tree`), with PostgreSQL's errors.
+//! 2. The tree, written down again for the `fancy-regex` crate, finds where a match begins: that does not depend on how
+//!    matches are preferred.
+//! 3. `matcher` finds where it ends and what its groups took, by POSIX's rule with PostgreSQL's extension: the whole
+//!    match as long (or, when its first quantifier is a lazy one, as short) as can be, then each part from the left.
+//!
+//! Collation C: case and character classes know ASCII only.
+
+mod matcher;
+mod parse;
+mod tree;
+
+use crate::{Result, SqlError, SqlState};
+use std::cell::RefCell;
+use std::sync::Arc;
+use tree::Node;
+
+/// Compiled patterns kept by a thread.
+const CACHE_SIZE: usize = 32;
+
+/// Options of a pattern.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Flags {
+    pub ignore_case: bool,
+    /// `.` and negated brackets do not match a newline (n, p).
+    pub dot_excludes_newline: bool,
+    /// `^` and `$` match at line ends (n, w).
+    pub line_anchors: bool,
+    /// Blanks and comments are skipped (x).
+    pub extended: bool,
+    /// The pattern is a plain string (q).
+    pub literal: bool,
+    /// Basic regular expressions (b), where `(`, `{`, `+` and `|` are plain.
+    pub basic: bool,
+}
+
+impl Flags {
+    /// Sets one option by its letter; false for a letter that is none.
+    pub fn set(&mut self, letter: char) -> bool {
+        match letter {
+            'i' => self.ignore_case = true,
+            'c' => self.ignore_case = false,
+            'm' | 'n' => (self.dot_excludes_newline, self.line_anchors) = (true, true),
+            's' => (self.dot_excludes_newline, self.line_anchors) = (false, false),
+            'p' => (self.dot_excludes_newline, self.line_anchors) = (true, false),
+            'w' => (self.dot_excludes_newline, self.line_anchors) = (false, true),
+            'x' => self.extended = true,
+            't' => self.extended = false,
+            'q' => self.literal = true,
+            'e' => (self.literal, self.basic) = (false, false),
+            'b' => (self.literal, self.basic) = (false, true),
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// A part of a text in bytes.
+pub type Span = (usize, usize);
+
+/// A compiled pattern.
+#[derive(Debug)]
+pub struct Regex {
+    root: Node,
+    /// Finds where a match begins; `None` when the crate cannot express the pattern.
+    search: Option<fancy_regex::Regex>,
+    groups: usize,
+}
+
+fn too_complex<E>(_: E) -> SqlError {
+    SqlError::new(
+        SqlState::INVALID_REGULAR_EXPRESSION,
+        "regular expression failed: regular expression is too complex",
+    )
+}
+
+thread_local! {
+    static CACHE: RefCell<Vec<((String, Flags), Arc<Regex>)>> = const { RefCell::new(Vec::new()) };
+}
+
+impl Regex {
+    /// The compiled pattern, from the thread's cache of recent ones. Fails with 2201B on a malformed one.
+    pub fn compile(pattern: &str, flags: Flags) -> Result<Arc<Regex>> {
+        let found = CACHE.with_borrow_mut(|cache| {
+            let at = cache.iter().position(|((text, own), _)| text == pattern && *own == flags)?;
+            let entry = cache.remove(at);
+            let regex = entry.1.clone();
+            cache.push(entry);
+            Some(regex)
+        });
+        if let Some(regex) = found {
+            return Ok(regex);
+        }
+        let regex = Arc::new(Regex::build(pattern, flags)?);
+        CACHE.with_borrow_mut(|cache| {
+            if cache.len() >= CACHE_SIZE {
+                cache.remove(0);
+            }
+            cache.push(((pattern.to_owned(), flags), regex.clone()));
+        });
+        Ok(regex)
+    }
+
+    fn build(pattern: &str, flags: Flags) -> Result<Regex> {
+        let (root, groups) = parse::parse(pattern, flags)?;
+        let mut text = String::new();
+        root.write(&mut text);
+        let search = fancy_regex::Regex::new(&text).ok();
+        if search.is_none() && root.has_back_reference() {
+            return Err(SqlError::not_built("this regular expression with a back reference"));
+        }
+        Ok(Regex { root, search, groups })
+    }
+
+    /// Whether any part of the text matches.
+    pub fn is_match(&self, text: &str) -> Result<bool> {
+        match &self.search {
+            Some(search) => search.is_match(text).map_err(too_complex),
+            None => Ok(self.find_at(text, 0)?.is_some()),
+        }
+    }
+
+    /// The first match that begins at `from` or later: the whole first, then each group.
+    pub fn find_at(&self, text: &str, from: usize) -> Result<Option<Vec<Option<Span>>>> {
+        if self.root.has_back_reference() {
+            return self.find_by_crate(text, from);
+        }
+        let starts: &mut dyn Iterator<Item = usize> = match &self.search {
+            Some(search) => {
+                let found = search.find_from_pos(text, from).map_err(too_complex)?;
+                let Some(found) = found else { return Ok(None) };
+                &mut std::iter::once(found.start())
+            }
+            None => &mut (from..=text.len()).filter(|at| text.is_char_boundary(*at)),
+        };
+        for start in starts {
+            if let Some(groups) = matcher::run(&self.root, self.groups, text, start) {
+                return Ok(Some(groups));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Back references need the groups while they match: the crate has them, with its own preference. Where the two
+    /// preferences may differ, the pattern is refused.
+    fn find_by_crate(&self, text: &str, from: usize) -> Result<Option<Vec<Option<Span>>>> {
+        if self.root.has_choice() {
+            return Err(SqlError::not_built("a regular expression with alternation and back references"));
+        }
+        let Some(search) = &self.search else { return Ok(None) };
+        let captures = search.captures_from_pos(text, from).map_err(too_complex)?;
+        Ok(captures.map(|captures| {
+            (0..=self.groups).map(|at| captures.get(at).map(|group| (group.start(), group.end()))).collect()
+        }))
+    }
+}
+
+/// 2201B with PostgreSQL's words.
+fn invalid(detail: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {detail}"))
+}
+
+/// `like_regex` with XQuery's flags: without `s` the dot stops at a newline.
+pub fn like_regex(pattern: &str, flags: &str, value: &str) -> Result<bool> {
+    let has = |flag| flags.contains(flag);
+    if has('x') && !has('q') {
+        let message = "XQuery \"x\" flag (expanded regular expressions) is not implemented";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    let flags = Flags {
+        ignore_case: has('i'),
+        dot_excludes_newline: !has('s'),
+        line_anchors: has('m'),
+        literal: has('q'),
+        ..Flags::default()
+    };
+    Regex::compile(pattern, flags)?.is_match(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The whole match and its groups, with `|` between; the error's words.
+    fn first(pattern: &str, text: &str) -> String {
+        let regex = match Regex::compile(pattern, Flags::default()) {
+            Ok(regex) => regex,
+            Err(error) => return error.message().to_owned(),
+        };
+        let Some(groups) = regex.find_at(text, 0).unwrap() else { return "no".to_owned() };
+        let shown: Vec<&str> = groups.iter().map(|g| g.map_or("-", |(from, to)| &text[from..to])).collect();
+        shown.join("|")
+    }
+
+    /// Every answer is PostgreSQL 15's.
+    #[test]
+    fn prefers_what_postgres_prefers() {
+        for (pattern, text, answer) in [
+            ("(a|ab)(c|bcd)", "abcd", "abcd|a|bcd"),
+            ("a?(ab)?", "ab", "ab|ab"),
+            ("XY*", "XYYYY", "XYYYY"),
+            ("XY*?", "XYYYY", "X"),
+            ("Y*([0-9]{1,3})", "XY1234Z", "Y123|123"),
+            ("Y*?([0-9]{1,3})", "XY1234Z", "Y1|1"),
+            ("(?:(.*?)(\\d+)(.*)){1,1}", "abc01234xyz", "abc01234xyz|abc|01234|xyz"),
+            ("(.*)(\\d+)(.*)", "abc01234xyz", "abc01234xyz|abc0123|4|xyz"),
+            ("(.*?)(\\d+)(.*)", "abc01234xyz", "abc0|abc|0|"),
+            ("(a*)*", "aab", "aa|aa"),
+            ("(a|b)*", "abab", "abab|b"),
+            ("(?=b)b", "ab", "b"),
+            ("\\mb", "ab b", "b"),
+            ("a||b", "b", "b"),
+            ("(", "x", "invalid regular expression: parentheses () not balanced"),
+            ("a**", "x", "invalid regular expression: quantifier operand invalid"),
+            ("[a", "x", "invalid regular expression: brackets [] not balanced"),
+            ("a{2,1}", "x", "invalid regular expression: invalid repetition count(s)"),
+            ("(.)\\1", "xyzz", "zz|z"),
+        ] {
+            assert_eq!(first(pattern, text), answer, "{pattern} on {text}");
+        }
+        for open in ["(", "(?:", "(?b)\\("] {
+            assert!(Regex::compile(&open.repeat(1_000_000), Flags::default()).is_err(), "{open}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The type families that stand in a file of their own each: one line of `FAMILIES` a family.
+//!
+//! `io` knows the types of every statement by heart and asks here for the others. A family's values use the variant of
+//! `Datum` that orders, hashes and stores them rightly as they are, so that no other code knows the family:
+//! `Text` and `Bytes` compare by their bytes, `Int8` as a number.
+
+use super::io::Io;
+use super::{
+    Datum, bit, geometric, hstore, int_query, jsonpath, ltree, money, network, range, text, textsearch,
+    transaction, vector,
+};
+use crate::registry::RangeRow;
+use crate::{Oid, Result};
+
+/// How the values of some types are read and printed.
+pub(super) struct Family {
+    pub(super) types: &'static [Oid],
+    /// Reads the text form. A modifier is applied afterwards.
+    pub(super) input: fn(&Io<'_>, Oid, &str) -> Result<Datum>,
+    pub(super) output: fn(&Io<'_>, Oid, &Datum, &mut Vec<u8>),
+    pub(super) recv: fn(&Io<'_>, Oid, &[u8]) -> Result<Datum>,
+    pub(super) send: fn(&Io<'_>, Oid, &Datum, &mut Vec<u8>),
+}
+
+const FAMILIES: &[&Family] = &[
+    &bit::FAMILY,
+    &network::FAMILY,
+    &range::FAMILY,
+    &jsonpath::FAMILY,
+    &textsearch::FAMILY,
+    &money::FAMILY,
+    &money::LSN_FAMILY,
+    &geometric::FAMILY,
+    &transaction::XID8_FAMILY,
+    &transaction::TID_FAMILY,
+    &transaction::SNAPSHOT_FAMILY,
+    &text::CITEXT_FAMILY,
+    &hstore::FAMILY,
+    &ltree::FAMILY,
+    &vector::FAMILY,
+    &int_query::FAMILY,
+];
+
+/// The family of a type; `None` for the types that `io` reads itself and for those that are not built.
+pub(super) fn of(ty: Oid) -> Option<&'static Family> {
+    if RangeRow::of_user(ty).is_some() {
+        return Some(&range::FAMILY);
+    }
+    FAMILIES.iter().find(|family| family.types.contains(&ty)).copied()
+}
+
+/// Whether a type's values are `Datum::Text`, stored as that text.
+pub fn is_textual(ty: Oid) -> bool {
+    matches!(
+        ty,
+        Oid::BIT
+            | Oid::VARBIT
+            | Oid::JSONPATH
+            | Oid::TSVECTOR
+            | Oid::TSQUERY
+            | Oid::PG_SNAPSHOT
+            | Oid::TXID_SNAPSHOT
+            | Oid::CITEXT
+            | Oid::LTREE
+            | Oid::LQUERY
+            | Oid::LTXTQUERY
+            | Oid::QUERY_INT
+    )
+}
+
+/// Whether a type's values are `Datum::Bytes`, stored as those bytes.
+pub fn is_binary(ty: Oid) -> bool {
+    let of_extension = [Oid::HSTORE, Oid::VECTOR, Oid::HALFVEC];
+    let plain = [Oid::INET, Oid::CIDR, Oid::MACADDR, Oid::MACADDR8, Oid::PG_LSN, Oid::TID];
+    plain.contains(&ty) || of_extension.contains(&ty) || is_shape(ty)
+}
+
+/// Whether a type is a geometric one: it has no order.
+pub fn is_shape(ty: Oid) -> bool {
+    geometric::FAMILY.types.contains(&ty)
+}
