@@ -60,7 +60,7 @@ CREATE FUNCTION shop.sign() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.clerk
 CREATE TRIGGER sign BEFORE UPDATE ON shop.booking FOR EACH ROW WHEN (OLD.* IS DISTINCT FROM NEW.*) EXECUTE FUNCTION shop.sign();
 CREATE MATERIALIZED VIEW shop.takings AS SELECT sum(amount) FROM shop.prices(1, 2);
 CREATE UNIQUE INDEX ON shop.takings (sum);
-CREATE VIEW proof.functions AS SELECT shop.gross(sum, 1) FROM shop.takings;
+CREATE VIEW proof.functions AS SELECT shop.gross(sum, rate => 1) FROM shop.takings;
 
 -- Casts
 CREATE TYPE shop.size AS ENUM ('S', 'M', 'XL');

@@ -71,6 +71,7 @@ pub(crate) use partition::{behind, partition_check};
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::{not_assigned, system_column_type};
 pub(crate) use security::{bind_policy, names_in_policy};
+pub(crate) use stored::bind_view_shown;
 pub use stored::{bind_stored, bind_stored_again};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::shown_columns;
@@ -482,6 +483,8 @@ struct Binder<'a> {
     /// Where the binder is that a recursive reference may not stand.
     working_in: Option<&'static str>,
     names: Naming<'a>,
+    /// The tree of a view is for its text alone.
+    shows_view: bool,
     /// The condition of the view through which rows are changed, over its table as range 0.
     view_filter: Option<Expr>,
     /// Numbers of the table's columns as the changed view shows them, until the table becomes a range.
@@ -511,6 +514,7 @@ impl<'a> Binder<'a> {
             clause: Clause::Select,
             working_in: None,
             names: Naming::Current,
+            shows_view: false,
             view_filter: None,
             view_order: vec![],
             role: session.role,

@@ -149,6 +149,11 @@ pub enum ExprKind {
         arg: Box<Expr>,
         subscripts: Vec<Subscript>,
     },
+    /// `name => value` among the arguments of a call. Only in trees that are bound to be shown.
+    NamedArg {
+        name: String,
+        arg: Box<Expr>,
+    },
     /// `(row).field`, field number from 1.
     Field {
         arg: Box<Expr>,

@@ -6,6 +6,7 @@ use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
 use super::scope::Clause;
+use super::stored::Naming;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::mark_of;
@@ -73,7 +74,10 @@ impl Binder<'_> {
             }
             let given = self.given(function, &args.values, &args.names);
             let given = given.ok_or_else(|| self.no_function(&name.value, &args.values, at))?;
-            return self.user_call(function, given, at);
+            let call = self.user_call(function, given, at)?;
+            return Ok(self.as_written(call, &args.names, |name| {
+                function.args.iter().position(|arg| arg.name == name)
+            }));
         }
         let known = |s: &str| s == "pg_catalog" || self.schema_named(s).is_some();
         if let Some(missing) = schema.filter(|s| !known(s)) {
@@ -362,7 +366,10 @@ impl Binder<'_> {
             let (function, given) = user.ok_or_else(|| {
                 self.no_function_called(shown, &self.called(shown, &args), &args.values, at)
             })?;
-            return self.user_call(function, given, at);
+            let call = self.user_call(function, given, at)?;
+            return Ok(self.as_written(call, &args.names, |name| {
+                function.args.iter().position(|arg| arg.name == name)
+            }));
         };
         let mut slots: Vec<Option<Expr>> = vec![None; row.args.len()];
         for (i, (value, name)) in args.values.into_iter().zip(&args.names).enumerate() {
@@ -374,7 +381,34 @@ impl Binder<'_> {
         }
         let values = self.fill_defaults(row, slots, at)?;
         let found = Candidate { row, args: row.args.to_vec(), variadic: 0, defaulted: 0 };
-        self.plain_call(found, values, at)
+        let call = self.plain_call(found, values, at)?;
+        Ok(self.as_written(call, &args.names, |name| row.arg_names.iter().position(|own| *own == name)))
+    }
+
+    fn is_shown(&self) -> bool {
+        self.shows_view || matches!(self.names, Naming::Shown)
+    }
+
+    /// A call that is bound to be shown gets back the names and the order of its arguments, and loses its defaults.
+    fn as_written(
+        &self,
+        mut call: Expr,
+        names: &[Option<String>],
+        place_of: impl Fn(&str) -> Option<usize>,
+    ) -> Expr {
+        if let ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } = &mut call.kind
+            && self.is_shown()
+        {
+            let written = names.iter().enumerate().map(|(at, name)| {
+                let Some(name) = name else { return args.get(at).cloned() };
+                let arg = args.get(place_of(name)?)?;
+                Some(Expr::new(ExprKind::NamedArg { name: name.clone(), arg: Box::new(arg.clone()) }, arg.ty))
+            });
+            if let Some(written) = written.collect() {
+                *args = written;
+            }
+        }
+        call
     }
 
     fn fill_defaults(&mut self, row: &ProcRow, slots: Vec<Option<Expr>>, at: Offset) -> Result<Vec<Expr>> {
@@ -429,6 +463,9 @@ impl Binder<'_> {
         {
             function = Oid::LARGE_OBJECT_DESCRIPTION;
             args.truncate(1);
+        }
+        if self.is_shown() {
+            args.truncate(args.len().saturating_sub(found.defaulted));
         }
         let ty = self.base_type(self.ty(result));
         if let Some(clause) = self.clause.refuses_sets().filter(|_| row.returns_set) {

@@ -58,13 +58,17 @@ impl Binder<'_> {
         command: Command,
     ) -> Result<Arc<Descriptor>> {
         let descriptor = self.relation(name)?;
+        let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
         match &*descriptor {
             Descriptor::Table(table) if table.materialized.is_some() => Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
             Descriptor::Table(table) if table.partition.is_some() => self.partition_target(table, command),
-            Descriptor::Table(_) => Ok(descriptor),
+            Descriptor::Table(table) => {
+                self.view_filter = self.own_rows(table, at);
+                Ok(descriptor)
+            }
             Descriptor::View(view) if command == Command::Merge => {
                 let message = format!("cannot execute MERGE on relation \"{}\"", view.name);
                 Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
@@ -72,7 +76,6 @@ impl Binder<'_> {
             }
             Descriptor::View(view) => self.table_behind(view, command),
             Descriptor::Composite(ty) => {
-                let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
                 let message = format!("\"{}\" is a composite type", ty.name);
                 Err(place(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message), at))
             }

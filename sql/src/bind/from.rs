@@ -144,7 +144,7 @@ impl Binder<'_> {
             Descriptor::Table(table) => {
                 self.refuse_unpopulated(table)?;
                 let columns = self.table_columns(&dotted, table);
-                let some = match self.partition_rows(&descriptor, &columns)? {
+                let some = match self.partition_rows(&descriptor, &columns, at)? {
                     None => self.allowed_rows(&descriptor, &columns)?,
                     part => part,
                 };

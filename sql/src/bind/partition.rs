@@ -1,11 +1,12 @@
 //! Partitions in statements: one is read as the rows of its table that it has, and what is written to it goes to
 //! the table.
 
-use super::security::some_rows;
+use super::security::{some_rows, truth};
 use super::updatable::Command;
 use super::{Binder, Kept, bind_stored_condition};
 use crate::catalog::{CatalogSnapshot, Descriptor, Partition, TableDescriptor};
-use crate::ir::{Expr, FromColumn, Query, RowCheck, RowRule};
+use crate::ir::{Expr, FromColumn, Offset, Query, RowCheck, RowRule};
+use crate::parse::rewrite::follows_only;
 use crate::{Result, SqlError};
 use std::sync::Arc;
 
@@ -47,13 +48,22 @@ pub(crate) fn partition_check(catalog: &CatalogSnapshot, target: &Descriptor) ->
 }
 
 impl Binder<'_> {
-    /// The query that reads a partition; `None`: the table is none.
+    /// The condition that ONLY before its name puts on a partitioned table, which has no rows of its own.
+    pub(super) fn own_rows(&self, table: &TableDescriptor, at: Offset) -> Option<Expr> {
+        (table.partitioned.is_some() && follows_only(self.text, at?)).then(|| truth(false))
+    }
+
+    /// The query that reads a partition, or a table without its partitions; `None`: the name at `at` means all rows.
     pub(super) fn partition_rows(
         &self,
         descriptor: &Arc<Descriptor>,
         columns: &[FromColumn],
+        at: Offset,
     ) -> Result<Option<Query>> {
         let Descriptor::Table(table) = &**descriptor else { return Ok(None) };
+        if let Some(none) = self.own_rows(table, at) {
+            return Ok(Some(some_rows(descriptor, table.oid, columns, none)));
+        }
         let Some(partition) = &table.partition else { return Ok(None) };
         let (whole, condition) = part(self.catalog, partition)?;
         let rows = some_rows(whole, table.oid, columns, condition);

@@ -248,7 +248,7 @@ pub(super) fn some_rows(table: &Arc<Descriptor>, origin: Oid, columns: &[FromCol
     }
 }
 
-fn truth(value: bool) -> Expr {
+pub(super) fn truth(value: bool) -> Expr {
     Expr::constant(Datum::Bool(value), TypeRef::of(Oid::BOOL))
 }
 

@@ -66,6 +66,12 @@ pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Resu
     binder.stored(stored)
 }
 
+/// The same, to be shown: calls have the arguments that were written.
+pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    Binder { shows_view: true, ..binder }.stored(stored)
+}
+
 impl<'a> Binder<'a> {
     /// The query behind a stored text, bound on its own.
     pub(super) fn stored(&mut self, stored: &StoredQuery) -> Result<Query> {
@@ -77,6 +83,7 @@ impl<'a> Binder<'a> {
             Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
         inner.names = Naming::Stored(stored);
         inner.role = self.role;
+        inner.shows_view = self.shows_view;
         inner.guarded.clone_from(&self.guarded);
         match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
             Bound::Query(query) => Ok(query),

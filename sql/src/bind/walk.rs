@@ -87,6 +87,7 @@ fn head(expr: &Expr) -> String {
         ExprKind::RowCompare { op, functions, .. } => format!("rows {op:?} {functions:?}"),
         ExprKind::ArrayOp { function, all, .. } => format!("arrayop {function} {all}"),
         ExprKind::Subscript { subscripts, .. } => format!("subscript {}", subscripts.len()),
+        ExprKind::NamedArg { name, .. } => format!("argument {name}"),
         ExprKind::Field { field, .. } => format!("field {field}"),
         ExprKind::Aggregate(a) => {
             format!("aggregate {} {} {} {}", a.function, a.distinct, a.star, a.filter.is_some())

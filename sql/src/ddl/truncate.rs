@@ -22,6 +22,13 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
             let message = format!("\"{}\" is not a table", table.name);
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         }
+        if target.only && table.partitioned.is_some() {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                "cannot truncate only a partitioned table",
+            )
+            .with_hint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly."));
+        }
         tables.push(table);
     }
     let cascade = matches!(truncate.cascade, Some(CascadeOption::Cascade));

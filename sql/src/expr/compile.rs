@@ -99,6 +99,7 @@ impl Compiler<'_> {
             ExprKind::Subquery(_) => return Err(not_here("a subquery", expr)),
             ExprKind::Aggregate(_) | ExprKind::Grouping(_) => return Err(not_here("an aggregate", expr)),
             ExprKind::Window(_) => return Err(not_here("a window function", expr)),
+            ExprKind::NamedArg { .. } => return Err(not_here("a named argument", expr)),
             ExprKind::Default => return Err(not_here("DEFAULT", expr)),
         })
     }

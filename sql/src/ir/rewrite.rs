@@ -168,6 +168,7 @@ fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Res
         | ExprKind::IsNull { arg, .. }
         | ExprKind::BoolTest { arg, .. }
         | ExprKind::Field { arg, .. }
+        | ExprKind::NamedArg { arg, .. }
         | ExprKind::Collate { arg } => visit(arg),
         ExprKind::Distinct { left, right, .. }
         | ExprKind::NullIf { left, right, .. }

@@ -46,6 +46,7 @@ impl Expr {
             | ExprKind::IsNull { arg, .. }
             | ExprKind::BoolTest { arg, .. }
             | ExprKind::Field { arg, .. }
+            | ExprKind::NamedArg { arg, .. }
             | ExprKind::Collate { arg } => visit(arg),
             ExprKind::Distinct { left, right, .. }
             | ExprKind::NullIf { left, right, .. }

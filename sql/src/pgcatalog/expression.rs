@@ -373,6 +373,10 @@ impl<'a> Printer<'a> {
                 self.plain(")");
             }
             ExprKind::Subscript { arg, subscripts } => self.subscript(arg, subscripts),
+            ExprKind::NamedArg { name, arg } => {
+                self.out.push_str(&format!("{} => ", quote_identifier(name)));
+                self.expr(arg, true);
+            }
             ExprKind::Field { arg, field } => {
                 self.text("(");
                 self.expr(arg, true);

@@ -147,7 +147,7 @@ pub(crate) fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Que
         session: names.session,
         params: &mut params,
     };
-    bind::bind_stored_again(&mut cx, &view.query)
+    bind::bind_view_shown(&mut cx, &view.query)
 }
 
 /// Events of `pg_relation_is_updatable`: 1 shifted by PostgreSQL's number of the command.

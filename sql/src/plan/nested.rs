@@ -127,6 +127,16 @@ pub(super) fn plan_nested(query: &Query, catalog: &CatalogSnapshot) -> Result<Op
     Ok(planned.map(|planned| NestedPlan { query: planned, otherwise: BatchPlan::new(query.clone()) }))
 }
 
+/// Rows of DISTINCT ON come sorted by its keys, also by those that ORDER BY does not name.
+fn sort_by_distinct_keys(query: &mut Query) {
+    if let Distinct::On(keys) = &query.distinct
+        && query.order_by.len() < keys.len()
+    {
+        let ascending = |key: &Expr| SortKey { expr: key.clone(), descending: false, nulls_first: false };
+        query.order_by.extend(keys.iter().map(ascending));
+    }
+}
+
 /// Plans a query whose rows begin with `given` values.
 fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option<NestedQuery>> {
     let mut query = union::wrapped(query);
@@ -135,6 +145,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
     if !fits(&query, catalog) {
         return Ok(None);
     }
+    sort_by_distinct_keys(&mut query);
     let Some(ordered) = order::order(query, catalog, given)? else { return Ok(None) };
     let order::Ordered { known, tables, mut rest, sorted } = ordered;
     let mut asking = Asking::new(catalog, known);

@@ -196,7 +196,7 @@ impl Run<'_> {
                 return Ok(());
             }
             Declared::Type(ty) => binder(cx, |bind_cx| bind::resolve_type(bind_cx, ty))?,
-            Declared::LikeColumn(column) => column_type(cx, column)?,
+            Declared::LikeColumn(column) => type_like(cx, &self.variables, column)?,
             Declared::RowOf(table) => {
                 let found = binder(cx, |bind_cx| bind::resolve_relation(bind_cx, table))?;
                 TypeRef::of(row_type(found.oid()))
@@ -387,10 +387,21 @@ fn binder<T>(cx: &ExecContext<'_>, work: impl FnOnce(&mut bind::BindContext<'_>)
     })
 }
 
-fn column_type(cx: &ExecContext<'_>, column: &sqlparser::ast::ObjectName) -> Result<TypeRef> {
+/// `name%TYPE`: of a variable, or of a table's column.
+fn type_like(
+    cx: &ExecContext<'_>,
+    variables: &Variables,
+    column: &sqlparser::ast::ObjectName,
+) -> Result<TypeRef> {
     let mut table = column.clone();
     let name = table.0.pop().and_then(|part| part.as_ident().map(|ident| ident.value.clone()));
     let name = name.unwrap_or_default();
+    if table.0.is_empty() {
+        let invalid = || SqlError::new(SqlState::SYNTAX_ERROR, format!("invalid type name \"{name}%type\""));
+        let variable = std::slice::from_ref(&name);
+        let ty = variables.type_of(variable).ok().flatten().ok_or_else(invalid)?;
+        return Ok(variables.domain_of(variable)?.map_or(ty, TypeRef::of));
+    }
     let found = binder(cx, |bind_cx| bind::resolve_relation(bind_cx, &table))?;
     let column = match &*found {
         crate::catalog::Descriptor::Table(table) => table.column_named(&name),

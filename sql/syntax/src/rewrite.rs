@@ -27,7 +27,7 @@
 //! | `fetch first (a + b) rows with ties` | `limit (a + b) fetch first ⟨limit⟩ rows with ties` |
 //! | `then insert default values` | `then insert values (⟨default values⟩)` |
 
-use super::{conflict, element, locking, xml};
+use super::{conflict, element, lexer, locking, xml};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
@@ -70,6 +70,18 @@ const COUNTED: &str = "[limit]";
 /// The mark that an identifier is.
 pub fn mark_of(name: &Ident) -> Option<&str> {
     (name.quote_style == Some(MARK)).then_some(&name.value)
+}
+
+/// Whether the name at a byte offset of a text stands behind ONLY.
+pub fn follows_only(text: &str, at: usize) -> bool {
+    let before = text.get(..at).unwrap_or_default().trim_end();
+    let last_line = before.rsplit('\n').next().unwrap_or_default();
+    // Few texts have to be read again: those with the word or a comment before the name.
+    (before.ends_with(['y', 'Y', '/']) || last_line.contains("--"))
+        && lexer::tokens(before).is_ok_and(|tokens| {
+            let last = tokens.iter().rposition(|token| token.token != Token::EOF);
+            last.is_some_and(|last| word_at(&tokens, last) == "only")
+        })
 }
 
 /// The alias of `USING (…) AS name`, when the last column is its mark.
@@ -163,9 +175,10 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("set", _, _) if is_query => element::rewrite(&mut tokens, i + 1),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),
-            // There is no inheritance: ONLY has no meaning.
-            ("from" | "update" | "join" | "table" | "truncate", "only", _)
-                if matches!(tokens.get(i + 2).map(|t| &t.token), Some(Token::Word(_))) =>
+            // The crate reads ONLY in TRUNCATE alone. Elsewhere the binder asks `follows_only`.
+            ("from" | "update" | "join" | "table", "only", _)
+                if matches!(tokens.get(i + 2).map(|t| &t.token), Some(Token::Word(_)))
+                    && word_at(&tokens, 0) != "truncate" =>
             {
                 tokens.remove(i + 1);
                 continue;

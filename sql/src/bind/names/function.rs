@@ -3,11 +3,15 @@
 use super::Names;
 use crate::catalog::FunctionDescriptor;
 use crate::quote::quote_identifier;
+use crate::registry::Registry;
 
 /// The function's name, qualified unless the search path finds it.
 pub(crate) fn shown(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+    let types = function.arg_types();
     let mut visible = names.path().into_iter().filter(|schema| {
-        names.catalog.functions_named(*schema, &function.name).any(|f| f.arg_types() == function.arg_types())
+        let mut builtin = Registry::get().procs_named(&function.name).iter();
+        builtin.any(|row| row.namespace == *schema && *row.args == types[..])
+            || names.catalog.functions_named(*schema, &function.name).any(|f| f.arg_types() == types)
     });
     if visible.next() == Some(function.schema) {
         quote_identifier(&function.name)
