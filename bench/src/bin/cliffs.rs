@@ -123,7 +123,7 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     let programs = Postgres::find().ok_or("PostgreSQL 15 is not installed")?;
     let peer = |name: &str| start_peer(&programs, &place.path().join(name), "1GB");
     let ours = match &options.binary {
-        Some(binary) => start(binary, &place.path().join("phantomdb"))?,
+        Some(binary) => start(binary, &place.path().join("phantomdb"), &[])?,
         None => peer("other")?,
     };
     let theirs = peer("postgres")?;
@@ -134,7 +134,9 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
         report(work.name, options.turns, |turn, side| repeat(work, &mut clients[side], turn))?;
     }
     let neighbours = "MB written for 20 small neighbours";
-    if neighbours.contains(&options.only) {
+    if let Some(binary) = options.binary.as_ref().filter(|_| neighbours.contains(&options.only)) {
+        // Dropped tables are erased once no snapshot may read them: that has to come within the measure.
+        let ours = start(binary, &place.path().join("neighbours"), &["--gc-ttl=5s"])?;
         println!("{neighbours:<40} {:>20.1}", written_for_neighbours(&ours)? as f64 / 1e6);
     }
     let queue = "take jobs from a queue";
@@ -150,8 +152,13 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-fn start(binary: &Path, data: &Path) -> Result<bench::launch::Server, bench::launch::LaunchError> {
-    let mut server = Phantomdb::new(binary, data).start()?;
+fn start(
+    binary: &Path,
+    data: &Path,
+    arguments: &[&str],
+) -> Result<bench::launch::Server, bench::launch::LaunchError> {
+    let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
+    let mut server = Phantomdb { arguments, ..Phantomdb::new(binary, data) }.start()?;
     server.wait_ready(PATIENCE)?;
     Ok(server)
 }
@@ -221,7 +228,7 @@ fn written_for_neighbours(server: &bench::launch::Server) -> Result<u64, Box<dyn
     Ok(written_at_rest(server.pid())? - before)
 }
 
-/// What a process has written to disks, once it has added less than a megabyte in two turns of its collector.
+/// What a process has written to disks, once it has added less than a megabyte in 10 s.
 fn written_at_rest(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
     let (began, mut last) = (Instant::now(), None);
     loop {
@@ -234,7 +241,7 @@ fn written_at_rest(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
         if last.replace(now).is_some_and(|last| now - last < 1_000_000) || began.elapsed() > PATIENCE {
             return Ok(now);
         }
-        std::thread::sleep(Duration::from_secs(21));
+        std::thread::sleep(Duration::from_secs(10));
     }
 }
 
