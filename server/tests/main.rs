@@ -1,5 +1,6 @@
 //! Tests with a running server, one program: it is linked once.
 
+mod copy;
 mod databases;
 mod deferred;
 mod garbage;

@@ -1,6 +1,7 @@
 //! COPY both ways over a node in memory: what comes in goes out again, errors name their line, and
 //! how fast rows come in (printed; run with `--nocapture`).
 
+use crate::support::start;
 use sql::cancel::CancelToken;
 use sql::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, RowLayout, SchemaDescriptor,
@@ -9,19 +10,15 @@ use sql::catalog::{
 use sql::copy::{CopyIn, CopyOut, CopyRows, CopyStep, plan_copy};
 use sql::exec::access::TxnHandle;
 use sql::info::SessionInfo;
-use sql::node::{SqlNode, SqlOptions};
+use sql::node::SqlNode;
 use sql::parse::{self, Body};
 use sql::plan::PlanContext;
 use sql::types::TypeRef;
 use sql::{Oid, SqlError};
 use std::fmt::Write as _;
-use std::path::Path;
 use std::sync::Arc;
-use storage::engine::AnyEngine;
-use storage::engine::mem::MemEngine;
-use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
-use txn::{Limits, Participant, TxnDb, TxnOptions};
+use txn::TxnOptions;
 
 const DATABASE: Oid = Oid(5);
 const PUBLIC: Oid = Oid(2200);
@@ -36,17 +33,7 @@ struct World {
 
 impl World {
     async fn start() -> World {
-        let limits = Limits::default();
-        let participant = Participant::new(&limits);
-        let log = RaftLog::open(Arc::new(SimVfs::new(1)), Path::new("/log"), LogOptions::default()).unwrap();
-        let engine = Arc::new(AnyEngine::from(MemEngine::new()));
-        let env = Arc::new(cluster::SystemEnv::default());
-        let cluster =
-            cluster::Node::start(cluster::NodeOptions::default(), engine, log, participant.clone(), env)
-                .unwrap();
-        let db = TxnDb::new(cluster, participant, limits).unwrap();
-        let options = SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()) };
-        let node = sql::start(db, options).await.unwrap();
+        let node = start(SimVfs::new(1)).await;
         let info = SessionInfo {
             pid: 1,
             database: DATABASE,

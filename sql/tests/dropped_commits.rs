@@ -1,41 +1,24 @@
 //! Commits whose waiters go away: each is dropped after one wake-up, after two, and so on, until one is done in time.
 //! What it changes on the disk it changes in memory all the same.
 
+use crate::support::start;
 use sql::Oid;
 use sql::catalog::store::{descriptor_key, insert};
 use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use sql::exec::access::TxnHandle;
-use sql::node::{SqlNode, SqlOptions};
 use sql::shared::SequenceState;
 use sql::statistics::TableStatistics;
 use std::future::poll_fn;
-use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
-use storage::engine::AnyEngine;
-use storage::engine::mem::MemEngine;
-use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
-use txn::{Limits, Participant, TxnDb, TxnOptions};
+use txn::TxnOptions;
 
 const DATABASE: Oid = Oid(5);
 /// What is made here, one number for each wake-up.
 const FIRST: u32 = 20_000;
-
-async fn start() -> Arc<SqlNode> {
-    let limits = Limits::default();
-    let participant = Participant::new(&limits);
-    let log = RaftLog::open(Arc::new(SimVfs::new(1)), Path::new("/log"), LogOptions::default()).unwrap();
-    let engine = Arc::new(AnyEngine::from(MemEngine::new()));
-    let env = Arc::new(cluster::SystemEnv::default());
-    let options = cluster::NodeOptions::default();
-    let cluster = cluster::Node::start(options, engine, log, participant.clone(), env).unwrap();
-    let db = TxnDb::new(cluster, participant, limits).unwrap();
-    let options = SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()) };
-    sql::start(db, options).await.unwrap()
-}
 
 /// Drops a future when it has been woken so often. `None`: it was not done by then.
 async fn drop_after<F: Future>(wakes: u32, future: F) -> Option<F::Output> {
@@ -63,7 +46,7 @@ async fn comes(what: &str, mut is_there: impl FnMut() -> bool) {
 
 #[tokio::test]
 async fn definitions_are_published_by_whoever_commits_them() {
-    let node = start().await;
+    let node = start(SimVfs::new(1)).await;
     for wakes in 1.. {
         let (oid, name) = (Oid(FIRST + wakes), format!("s{wakes}"));
         let schema = SchemaDescriptor { oid, database: DATABASE, name: name.clone(), ..Default::default() };
@@ -87,7 +70,7 @@ async fn definitions_are_published_by_whoever_commits_them() {
 
 #[tokio::test]
 async fn a_sequence_that_is_set_forgets_the_values_at_hand() {
-    let node = start().await;
+    let node = start(SimVfs::new(1)).await;
     let sequence = SequenceDescriptor {
         oid: Oid(FIRST),
         database: DATABASE,
@@ -113,7 +96,7 @@ async fn a_sequence_that_is_set_forgets_the_values_at_hand() {
 
 #[tokio::test]
 async fn statistics_are_known_to_the_planner_as_soon_as_they_are_kept() {
-    let node = start().await;
+    let node = start(SimVfs::new(1)).await;
     for wakes in 1.. {
         let table = &TableDescriptor { oid: Oid(FIRST + wakes), ..Default::default() };
         let statistics = TableStatistics { rows: 7.0, ..Default::default() };

@@ -3,6 +3,8 @@
 mod bind_golden;
 mod copy;
 mod dropped_commits;
+mod full_disk;
 mod layers;
 mod printer;
 mod reference;
+mod support;

@@ -1,0 +1,49 @@
+//! What a full disk refuses can be done again when there is room.
+
+use crate::support::start;
+use sql::shared::{Finisher, PreparedInfo};
+use sql::words::Ending;
+use sql::{Oid, SqlState};
+use std::time::Duration;
+use storage::key::table_prefix;
+use storage::vfs::{Faults, SimVfs};
+use txn::{Key, TxnOptions};
+
+#[tokio::test]
+async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
+    let disk = SimVfs::new(1);
+    let node = start(disk.clone()).await;
+    let key = |row: u8| Key::from([table_prefix(20_000, 0), vec![row]].concat());
+    let writer = |row| {
+        let mut txn = node.db.begin(TxnOptions::default());
+        txn.start_statement();
+        txn.put(key(row), vec![row; 400 << 10].into());
+        txn
+    };
+    let (owner, database) = (Oid::BOOTSTRAP_ROLE, Oid(5));
+    let info = PreparedInfo { gid: "kept".into(), number: 1, at: 0, owner, database };
+    node.prepared.prepare(&node.db, info, writer(0), None).await.unwrap();
+    let commit = || {
+        node.prepared.finish(
+            &node.db,
+            "kept",
+            Ending::Commit,
+            Finisher { role: owner, superuser: true, database },
+        )
+    };
+
+    disk.set_faults(Faults { space: Some(0), ..Faults::default() });
+    let mut rows = 1..100;
+    while writer(rows.next().expect("the disk gets full")).commit().await.is_ok() {}
+    assert_eq!(commit().await.unwrap_err().code(), SqlState::DISK_FULL);
+    assert_eq!(node.prepared.list().len(), 1);
+
+    disk.set_faults(Faults::default());
+    let mut tries = 0..1000;
+    while let Err(error) = commit().await {
+        assert!(error.code() == SqlState::DISK_FULL && tries.next().is_some(), "{error}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    assert!(node.prepared.list().is_empty());
+    assert!(node.db.view(node.db.snapshot_ts()).get(&key(0)).await.unwrap().is_some());
+}
