@@ -2,9 +2,9 @@
 //! every row that the query wants.
 
 use super::walk::same_over;
-use crate::ir::{Expr, ExprKind, FromIndex};
+use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
-use crate::types;
+use crate::{Oid, types};
 
 /// `predicate` is over range 0, `conditions` over `range`.
 pub(crate) fn is_implied(predicate: &Expr, conditions: &[&Expr], range: FromIndex) -> bool {
@@ -55,7 +55,8 @@ fn comparison(expr: &Expr) -> Option<Comparison<'_>> {
 impl Comparison<'_> {
     /// Whether every value that this lets pass passes the other, too.
     fn guarantees(&self, other: &Comparison<'_>) -> bool {
-        let (ExprKind::Const(mine), ExprKind::Const(others)) = (&self.value.kind, &other.value.kind) else {
+        let (ExprKind::Const(mine), ExprKind::Const(others)) = (literal(self.value), literal(other.value))
+        else {
             return false;
         };
         if self.value.ty.oid != other.value.ty.oid || mine.is_null() || others.is_null() {
@@ -72,5 +73,17 @@ impl Comparison<'_> {
             (">=", ">") => order.is_gt(),
             _ => false,
         }
+    }
+}
+
+/// `'x'::varchar` as a `text` is the literal itself.
+fn literal(value: &Expr) -> &ExprKind {
+    match &value.kind {
+        ExprKind::Cast { kind: CastKind::Relabel, arg, .. }
+            if matches!(value.ty.oid, Oid::TEXT | Oid::VARCHAR) =>
+        {
+            literal(arg)
+        }
+        kind => kind,
     }
 }

@@ -408,8 +408,10 @@ pub(super) async fn reindex(
     for oid in indexes {
         let Some(mut index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
         let mut table = current(cx, index.table)?;
-        if matches!(what, Reindexed::Index | Reindexed::Table) {
-            change::require_owner(cx, "index", &index.name, table.owner)?;
+        match what {
+            Reindexed::Index => change::require_owner(cx, "index", &index.name, table.owner)?,
+            Reindexed::Table => change::require_owner(cx, "table", &table.name, table.owner)?,
+            _ => {}
         }
         // The rows themselves are the primary index.
         if !index.has_entries() {

@@ -2,6 +2,7 @@
 //! hyphens is given whole and in parts, markup is passed over.
 
 use regex::Regex;
+use sql_types::types::textsearch::vector::LONGEST_WORD;
 use std::sync::OnceLock;
 
 /// One piece of a text.
@@ -89,7 +90,7 @@ fn is_part(c: char) -> bool {
 /// The words in order.
 pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut pieces = pieces(text);
-    pieces.retain(|piece| piece.class.counts());
+    pieces.retain(|piece| piece.class.counts() && piece.text.len() <= LONGEST_WORD);
     pieces
 }
 

@@ -5,6 +5,7 @@
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `effort`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
+//! - `input_order`: sorted subqueries whose order shows in the answer.
 //! - here: a query's clauses in their order, CTEs, DISTINCT, ORDER BY, LIMIT.
 //!
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
@@ -17,6 +18,7 @@ mod fold;
 mod from;
 mod group;
 mod grouping_sets;
+mod input_order;
 mod lateral;
 mod locking;
 mod nullable;
@@ -120,6 +122,8 @@ pub(super) struct Lowerer {
     depth: Cell<u32>,
     /// Rows that stand for FROM items of the query that is planned next.
     pins: Pins,
+    /// The answer shows the order of the rows of the query that is planned next.
+    order_is_seen: bool,
 }
 
 /// Queries inside queries: deeper ones are refused before the stack ends.
@@ -137,6 +141,7 @@ impl Lowerer {
             effort: Arc::default(),
             depth: Cell::new(0),
             pins: Pins::default(),
+            order_is_seen: false,
         }
     }
 
@@ -177,6 +182,8 @@ impl Lowerer {
         let pins = std::mem::take(&mut self.pins);
         self.settle(&mut query)?;
         let marked = self.mark_rows(&mut query)?;
+        let is_seen = self.order_is_seen;
+        self.order_is_seen = input_order::counts(&query, is_seen);
         self.ctes(&query)?;
         let mut rel = match query.set_op.take() {
             Some(set_op) => self.set_operation(*set_op)?,
@@ -188,6 +195,7 @@ impl Lowerer {
                 }
             }
         };
+        self.order_is_seen = is_seen;
         rel = self.windows(rel, &mut query)?;
         self.output(rel, query, marked)
     }
@@ -292,6 +300,7 @@ impl Lowerer {
             builder = self.unary(builder, Work::LockRows(work), reads, vec![])?;
         }
         let keys: Vec<&PlanColumn> = order.iter().map(|(at, _)| &columns[*at]).collect();
+        builder = self.keep_order(builder, &query, &keys)?;
         builder = self.limit(builder, &query, &keys)?;
         self.finish_outputs(builder, outputs)
     }

@@ -31,6 +31,7 @@ use datafusion::scalar::ScalarValue;
 use futures::{StreamExt, stream};
 use rustc_hash::FxHasher;
 use std::cmp::Ordering;
+use std::collections::HashSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -40,6 +41,8 @@ use std::sync::Arc;
 pub(super) enum Work {
     /// Keeps a row when its values differ from the row's before. The input is sorted by them.
     FirstOfRun,
+    /// Changes nothing: it is there to require the sort below it.
+    KeepOrder,
     /// Repeats each row as often as the only column says.
     Repeat,
     /// Adds the values of set-returning functions over the columns; short ones are filled with nulls.
@@ -143,6 +146,13 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
         self.reads.iter().map(|(column, _)| Expr::Column(column.clone())).collect()
     }
 
+    fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
+        match *self.work {
+            Work::KeepOrder => HashSet::new(),
+            _ => self.schema.fields().iter().map(|field| field.name().clone()).collect(),
+        }
+    }
+
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(name_of(&self.work))
     }
@@ -160,6 +170,7 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
 fn name_of(work: &Work) -> &'static str {
     match work {
         Work::FirstOfRun => "Unique",
+        Work::KeepOrder => "Subquery Scan",
         Work::Repeat => "Repeat",
         Work::ProjectSet(_) => "ProjectSet",
         Work::GroupingSets(_) => "GroupingSets",
@@ -306,6 +317,7 @@ impl Running {
                     Some(self.repeat_for_sets(sets, &batch)?)
                 }
                 (Work::FirstOfRun, Some(batch)) => Some(self.first_of_run(&batch)?),
+                (Work::KeepOrder, batch) => batch,
                 (Work::Repeat, Some(batch)) => Some(self.repeat(&batch)?),
                 (Work::Sample, Some(batch)) => Some(self.sample(&batch)?),
                 (Work::Limit(work), Some(batch)) => {

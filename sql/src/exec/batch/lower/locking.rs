@@ -112,6 +112,7 @@ impl Requery {
             frames: self.frames.clone(),
             next: self.next.clone(),
             effort: Arc::default(),
+            order_is_seen: false,
             depth: Cell::new(0),
             pins,
         };

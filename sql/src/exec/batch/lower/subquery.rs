@@ -160,6 +160,7 @@ impl Lowerer {
             frames: self.frames.clone(),
             next: self.next.clone(),
             effort: self.effort.clone(),
+            order_is_seen: false,
             depth: Cell::new(self.depth.get()),
             pins: Default::default(),
         };

@@ -10,7 +10,7 @@ pub const LAST_POSITION: u16 = 16383;
 /// Most places kept for a word.
 const MOST_POSITIONS: usize = 255;
 /// Longest word in bytes.
-const LONGEST_WORD: usize = 2046;
+pub const LONGEST_WORD: usize = 2046;
 
 /// A place with its weight: 3 A, 2 B, 1 C, 0 D.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
