@@ -267,9 +267,23 @@ pub fn bind_expr(
     settled(binder, expr, want)
 }
 
-/// As `bind_expr_text`, for an expression that is shown and not computed: the user's functions are called in it, where
-/// their bodies would stand.
+/// As `bind_with_calls`, for an expression that is shown and not computed.
 pub(crate) fn bind_shown(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    parse::with_expression(text, |tree| {
+        let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+        let (binder, expr) =
+            expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
+        settled(binder, expr, want)
+    })
+}
+
+/// As `bind_expr_text`, but the user's functions are called where their bodies would stand.
+pub(crate) fn bind_with_calls(
     cx: &mut BindContext<'_>,
     text: &str,
     table: Option<&TableDescriptor>,
@@ -312,6 +326,14 @@ fn over_table<'c>(
 ) -> Result<(Binder<'c>, Expr)> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = names;
+    expr_over(binder, tree, table)
+}
+
+fn expr_over<'c>(
+    mut binder: Binder<'c>,
+    tree: &ast::Expr,
+    table: Option<&TableDescriptor>,
+) -> Result<(Binder<'c>, Expr)> {
     binder.push_level();
     if let Some(table) = table {
         let descriptor = Arc::new(Descriptor::Table(table.clone()));
@@ -483,9 +505,9 @@ struct Binder<'a> {
     /// Where the binder is that a recursive reference may not stand.
     working_in: Option<&'static str>,
     names: Naming<'a>,
-    /// The tree of a view is for its text alone.
-    shows_view: bool,
-    /// The condition of the view through which rows are changed, over its table as range 0.
+    /// The tree is for its text alone: calls have the arguments that were written.
+    as_written: bool,
+    /// The condition of the view, the partition or the ONLY through which rows are changed, over its table as range 0.
     view_filter: Option<Expr>,
     /// Numbers of the table's columns as the changed view shows them, until the table becomes a range.
     view_order: Vec<i16>,
@@ -514,7 +536,7 @@ impl<'a> Binder<'a> {
             clause: Clause::Select,
             working_in: None,
             names: Naming::Current,
-            shows_view: false,
+            as_written: false,
             view_filter: None,
             view_order: vec![],
             role: session.role,

@@ -4,10 +4,12 @@
 //! function OIDs in place of names. Columns are named by (range-table index, column number), so no
 //! text name survives binding except for output.
 //!
-//! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes.
+//! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes;
+//! `leak`: what may be evaluated before row security.
 
 mod build;
 pub(crate) mod expand;
+mod leak;
 pub(crate) mod rewrite;
 mod walk;
 

@@ -6,7 +6,7 @@ use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
 use super::scope::Clause;
-use super::stored::Naming;
+use crate::catalog::FunctionDescriptor;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::mark_of;
@@ -74,10 +74,7 @@ impl Binder<'_> {
             }
             let given = self.given(function, &args.values, &args.names);
             let given = given.ok_or_else(|| self.no_function(&name.value, &args.values, at))?;
-            let call = self.user_call(function, given, at)?;
-            return Ok(self.as_written(call, &args.names, |name| {
-                function.args.iter().position(|arg| arg.name == name)
-            }));
+            return self.user_call_as_written(function, given, &args.names, at);
         }
         let known = |s: &str| s == "pg_catalog" || self.schema_named(s).is_some();
         if let Some(missing) = schema.filter(|s| !known(s)) {
@@ -366,10 +363,7 @@ impl Binder<'_> {
             let (function, given) = user.ok_or_else(|| {
                 self.no_function_called(shown, &self.called(shown, &args), &args.values, at)
             })?;
-            let call = self.user_call(function, given, at)?;
-            return Ok(self.as_written(call, &args.names, |name| {
-                function.args.iter().position(|arg| arg.name == name)
-            }));
+            return self.user_call_as_written(function, given, &args.names, at);
         };
         let mut slots: Vec<Option<Expr>> = vec![None; row.args.len()];
         for (i, (value, name)) in args.values.into_iter().zip(&args.names).enumerate() {
@@ -385,8 +379,15 @@ impl Binder<'_> {
         Ok(self.as_written(call, &args.names, |name| row.arg_names.iter().position(|own| *own == name)))
     }
 
-    fn is_shown(&self) -> bool {
-        self.shows_view || matches!(self.names, Naming::Shown)
+    fn user_call_as_written(
+        &mut self,
+        function: &FunctionDescriptor,
+        given: Vec<Option<Expr>>,
+        names: &[Option<String>],
+        at: Offset,
+    ) -> Result<Expr> {
+        let call = self.user_call(function, given, at)?;
+        Ok(self.as_written(call, names, |name| function.args.iter().position(|arg| arg.name == name)))
     }
 
     /// A call that is bound to be shown gets back the names and the order of its arguments, and loses its defaults.
@@ -397,7 +398,7 @@ impl Binder<'_> {
         place_of: impl Fn(&str) -> Option<usize>,
     ) -> Expr {
         if let ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } = &mut call.kind
-            && self.is_shown()
+            && self.as_written
         {
             let written = names.iter().enumerate().map(|(at, name)| {
                 let Some(name) = name else { return args.get(at).cloned() };
@@ -464,7 +465,7 @@ impl Binder<'_> {
             function = Oid::LARGE_OBJECT_DESCRIPTION;
             args.truncate(1);
         }
-        if self.is_shown() {
+        if self.as_written {
             args.truncate(args.len().saturating_sub(found.defaulted));
         }
         let ty = self.base_type(self.ty(result));

@@ -6,12 +6,12 @@
 use super::dml::Parts;
 use super::scope::Clause;
 use super::stored::Naming;
-use super::{BindContext, Binder, ParamTypes};
+use super::{BindContext, Binder, ParamTypes, conjuncts_of, runs_statements};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
-    ModifyKind, Query, RowCheck, RowRule, Target,
+    ModifyKind, Query, RowCheck, RowRule, Target, rewrite,
 };
 use crate::privilege::is_subject;
 use crate::privilege::member::has_rights_of;
@@ -196,7 +196,9 @@ impl Binder<'_> {
             if reads {
                 all.extend(self.visible(table, PolicyCommand::Select)?);
             }
-            all.extend(query.filter.take());
+            if let Some(own) = query.filter.take() {
+                all.extend(behind(all_of(all.clone()), own));
+            }
             query.filter = Some(all_of(all));
         }
         if command == PolicyCommand::Delete {
@@ -209,6 +211,25 @@ impl Binder<'_> {
         }
         Ok(checks)
     }
+}
+
+/// A statement's own conditions. Executors evaluate subqueries and the user's functions after all else, so under a policy
+/// with one of them, what could tell of a hidden row waits for the policy in a CASE.
+fn behind(policy: Expr, own: Expr) -> Vec<Expr> {
+    if !runs_statements(&policy) {
+        return vec![own];
+    }
+    let (leaking, mut all): (Vec<Expr>, Vec<Expr>) =
+        conjuncts_of(&own).into_iter().cloned().partition(leaks_target);
+    if !leaking.is_empty() {
+        let case = ExprKind::Case { operand: None, arms: vec![(policy, all_of(leaking))], otherwise: None };
+        all.push(Expr::new(case, TypeRef::of(Oid::BOOL)));
+    }
+    all
+}
+
+fn leaks_target(condition: &Expr) -> bool {
+    rewrite::any(condition, &|part| !part.is_leakproof() && reads_target(part))
 }
 
 /// Whether an expression is a column of the row to change, seen from `depth` queries further in.

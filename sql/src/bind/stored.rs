@@ -69,7 +69,7 @@ pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Resu
 /// The same, to be shown: calls have the arguments that were written.
 pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
-    Binder { shows_view: true, ..binder }.stored(stored)
+    Binder { as_written: true, ..binder }.stored(stored)
 }
 
 impl<'a> Binder<'a> {
@@ -83,7 +83,7 @@ impl<'a> Binder<'a> {
             Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
         inner.names = Naming::Stored(stored);
         inner.role = self.role;
-        inner.shows_view = self.shows_view;
+        inner.as_written = self.as_written;
         inner.guarded.clone_from(&self.guarded);
         match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
             Bound::Query(query) => Ok(query),

@@ -171,8 +171,8 @@ impl<'a> Binder<'a> {
         let concrete = self.with_concrete_types(function, &have, at)?;
         let function = concrete.as_ref().unwrap_or(function);
         // A definition shows the arguments that it gives.
-        let is_shown = self.shows_view
-            || self.clause == Clause::Default && matches!(self.names, Naming::Noted(_) | Naming::Shown);
+        let is_shown =
+            self.as_written || self.clause == Clause::Default && matches!(self.names, Naming::Noted(_));
         let count = match given.iter().rposition(Option::is_some) {
             last if is_shown => last.map_or(0, |last| last + 1),
             _ => function.args.len(),

@@ -51,7 +51,7 @@ pub(super) fn statement(
     if refused.code() != SqlState::FEATURE_NOT_SUPPORTED {
         return None;
     }
-    with_binder(cx, |bind_cx| bind::bind_shown(bind_cx, text, Some(table), Some(to))).ok()?;
+    with_binder(cx, |bind_cx| bind::bind_with_calls(bind_cx, text, Some(table), Some(to))).ok()?;
     let catalog = cx.txn.catalog().snapshot();
     let columns = table.live_columns().map(|column| {
         let ty = catalog.base_type(column.ty).oid;

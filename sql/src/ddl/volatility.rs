@@ -2,7 +2,7 @@
 
 use super::binding::with_binder;
 use crate::Result;
-use crate::bind::{bind_shown, changes, may_change};
+use crate::bind::{bind_with_calls, changes, may_change};
 use crate::catalog::TableDescriptor;
 use crate::exec::access::ExecContext;
 use crate::ir::Expr;
@@ -20,6 +20,6 @@ pub(super) fn kept_may_change(
     }
     let catalog = cx.txn.catalog().snapshot();
     let is_immutable = |function| catalog.function(function).is_some_and(|f| f.volatility == 'i');
-    let calls = with_binder(cx, |bind_cx| bind_shown(bind_cx, text, Some(table), None))?;
+    let calls = with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, Some(table), None))?;
     Ok(changes(&calls, &is_immutable))
 }

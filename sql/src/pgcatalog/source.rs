@@ -96,7 +96,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_rewrite", Source::Computed(depend::rules)),
     ("pg_roles", Source::Computed(role::roles)),
     ("pg_rules", Source::Empty),
-    // Before the first saga of a database: then they are views (`saga::view`).
+    // Before the first saga of a database: then they are views (`catalog::sagas::view`).
     ("pg_saga_steps", Source::Empty),
     ("pg_sagas", Source::Empty),
     ("pg_seclabel", Source::Empty),

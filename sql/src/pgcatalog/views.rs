@@ -6,7 +6,7 @@ use super::{CatalogCx, deparse, relation};
 use crate::bind::{self, BindContext, Names, ParamTypes};
 use crate::catalog::builtin::value::{flag, name, optional};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Descriptor, ViewDescriptor, virtual_table_by_oid, virtual_tables};
+use crate::catalog::{Descriptor, StoredQuery, ViewDescriptor, virtual_table_by_oid, virtual_tables};
 use crate::ir::Query;
 use crate::pgcatalog::query;
 use crate::quote::quote_identifier;
@@ -132,7 +132,8 @@ pub(crate) fn builtin_index_definition(names: &Names<'_>, index: Oid) -> Option<
 /// it was written.
 pub(crate) fn view_definition(names: &Names<'_>, view: &ViewDescriptor, style: Style) -> String {
     let columns: Vec<String> = view.columns.iter().map(|c| c.name.clone()).collect();
-    match bound_view(names, view) {
+    // Calls that are written differently may be the same to GROUP BY, and are so only with all their arguments.
+    match bound_by(bind::bind_view_shown, names, view).or_else(|_| bound_view(names, view)) {
         Ok(bound) => query::query(names, &bound, &columns, &view.query.relations, style) + ";",
         Err(_) => format!(" {};", view.query.text.trim().trim_end_matches(';')),
     }
@@ -140,6 +141,14 @@ pub(crate) fn view_definition(names: &Names<'_>, view: &ViewDescriptor, style: S
 
 /// A view's query, bound where the view stands.
 pub(crate) fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Query> {
+    bound_by(bind::bind_stored_again, names, view)
+}
+
+fn bound_by(
+    bind: fn(&mut BindContext<'_>, &StoredQuery) -> Result<Query>,
+    names: &Names<'_>,
+    view: &ViewDescriptor,
+) -> Result<Query> {
     let mut params = ParamTypes::default();
     let mut cx = BindContext {
         catalog: names.catalog,
@@ -147,7 +156,7 @@ pub(crate) fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Que
         session: names.session,
         params: &mut params,
     };
-    bind::bind_view_shown(&mut cx, &view.query)
+    bind(&mut cx, &view.query)
 }
 
 /// Events of `pg_relation_is_updatable`: 1 shifted by PostgreSQL's number of the command.

@@ -35,7 +35,7 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind>
     }
 }
 
-/// Stored rows that a query reads here. They take about as long as planning for the batch executor.
+/// Stored rows that a query reads in the row executor. They take about as long as planning for the batch executor.
 pub(crate) const MOST_ROWS: usize = 2048;
 
 /// Tables that are read from their beginning to their end, and look too large for that.

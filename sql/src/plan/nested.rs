@@ -8,7 +8,7 @@
 //! functions, `sets` functions that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
 //!
 //! Nothing tells before how many rows that will be. When they are too many, the statement starts anew on the
-//! batch executor (`exec::nested`).
+//! batch executor (`exec::row::nested`).
 
 mod asked;
 mod extremes;

@@ -3,7 +3,7 @@
 
 use super::select::is_one_select;
 use super::table_read::has_volatile;
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, runs_statements};
 use crate::ir::{
     ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite,
 };
@@ -54,12 +54,45 @@ fn flatten(query: &mut Query) -> Result<()> {
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
+        if place == Some(Place::Free) {
+            push_leakproof(query, range)?;
+        }
         if let Some(place) = place.filter(|place| fits(query, range, *place)) {
             merge(query, range, place)?;
             merged.push(range);
         }
     }
     if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
+}
+
+/// The rows that policies allow stay a query of their own. It gets a copy of those conditions on them that can leak nothing,
+/// to choose its keys by.
+fn push_leakproof(query: &mut Query, range: FromIndex) -> Result<()> {
+    let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
+        return Ok(());
+    };
+    let Some(filter) = query.filter.as_ref().filter(|_| inner.secured) else { return Ok(()) };
+    let reads = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
+    let stays = |e: &Expr| match &e.kind {
+        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || c.column <= 0,
+        _ => !e.is_leakproof() && reads(e),
+    };
+    let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
+    for conjunct in conjuncts_of(filter) {
+        if runs_statements(conjunct) || has_volatile(conjunct) || rewrite::any(conjunct, &stays) {
+            continue;
+        }
+        let mut copy = conjunct.clone();
+        rewrite::replace(&mut copy, &mut |e| match &e.kind {
+            ExprKind::Column(c) => Ok(Some(inner.targets[c.column as usize - 1].expr.clone())),
+            _ => Ok(None),
+        })?;
+        all.push(copy);
+    }
+    if all.len() > 1 {
+        inner.filter = Some(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL)));
+    }
+    Ok(())
 }
 
 fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {

@@ -49,7 +49,7 @@ const END: Duration = Duration::from_secs(10);
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
-/// Plans and runs relational queries. One per node.
+/// Runs the queries of the batch executor. One per node.
 pub struct Engine {
     /// For short queries: their rows come in the order in which the query is written, as far as it tells one.
     short: SessionState,

@@ -1,6 +1,6 @@
 //! Tables that may be smaller than they look: what many changes have left behind takes bytes until it is collected.
 //!
-//! Whether a table is small enough for the short way (`exec::nested`) is found out by trying. A table that is not is
+//! Whether a table is small enough for the short way (`exec::row::nested`) is found out by trying. A table that is not is
 //! tried again now and then, so the tries cost next to nothing.
 
 use crate::Oid;

@@ -92,7 +92,7 @@ impl Layout {
 fn write(cx: &KernelContext<'_>, ty: Oid, value: &Datum, layout: Layout, out: &mut Vec<u8>) -> Result<()> {
     match value {
         Datum::Text(text) if ty == Oid::JSON => out.extend_from_slice(text.as_bytes()),
-        value if ty == Oid::HSTORE => {
+        value if ty == Oid::HSTORE && !value.is_null() => {
             out.extend_from_slice(text(&hstore::to_json(value, false))?.as_bytes());
         }
         Datum::Bytes(bytes) if ty == Oid::JSONB => jsonb::print(&jsonb::decode(bytes), out),

@@ -1,5 +1,5 @@
 //! Partitions one after the other. The branches of a UNION are partitions, and DataFusion takes their rows as they come:
-//! a short query gives them in the order in which they are written, the same at every run.
+//! a query on one thread gives them in the order in which they are written, the same at every run.
 
 use super::leaf::{adapt_df, properties_of};
 use datafusion::common::Result as DfResult;

@@ -300,6 +300,9 @@ impl Lowerer {
             builder = self.unary(builder, Work::LockRows(work), reads, vec![])?;
         }
         let keys: Vec<&PlanColumn> = order.iter().map(|(at, _)| &columns[*at]).collect();
+        if query.secured {
+            builder = self.unary(builder, Work::Barrier, vec![], vec![])?;
+        }
         builder = self.keep_order(builder, &query, &keys)?;
         builder = self.limit(builder, &query, &keys)?;
         self.finish_outputs(builder, outputs)

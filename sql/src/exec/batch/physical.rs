@@ -33,8 +33,8 @@ impl Planned {
     pub(super) async fn new(engine: &Engine, logical: &LogicalPlan, threads: Threads) -> Result<Planned> {
         let plan = engine.session(threads).create_physical_plan(logical).await.and_then(without_large_heaps);
         let plan = match threads {
-            Threads::Short => plan.and_then(in_written_order),
-            Threads::One | Threads::All => plan,
+            Threads::Short | Threads::One => plan.and_then(in_written_order),
+            Threads::All => plan,
         };
         Ok(Planned { plan: plan.map_err(from_df)?, threads })
     }

@@ -185,7 +185,7 @@ impl ExecutionPlan for ScanExec {
         _: &ConfigOptions,
     ) -> DfResult<FilterPushdownPropagation<Arc<dyn ExecutionPlan>>> {
         let filters: Vec<_> = result.parent_filters.into_iter().map(|parent| parent.filter).collect();
-        // Wishes end with a run. A condition of the query, one over parameters alone, holds for every run: it stays above.
+        // Dynamic filters end with a run. A condition of the query, one over parameters alone, holds for every run: it stays above.
         if matches!(phase, FilterPushdownPhase::Pre) {
             let left = vec![PushedDown::No; filters.len()];
             return Ok(FilterPushdownPropagation::with_parent_pushdown_result(left));

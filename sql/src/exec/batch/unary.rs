@@ -41,8 +41,10 @@ use std::sync::Arc;
 pub(super) enum Work {
     /// Keeps a row when its values differ from the row's before. The input is sorted by them.
     FirstOfRun,
-    /// Changes nothing: it is there to require the sort below it.
+    /// Changes nothing: it is there to require one partition, and the sort below it.
     KeepOrder,
+    /// Changes nothing, and no condition from above is evaluated below it, where rows are that policies hide.
+    Barrier,
     /// Repeats each row as often as the only column says.
     Repeat,
     /// Adds the values of set-returning functions over the columns; short ones are filled with nulls.
@@ -153,6 +155,11 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
         }
     }
 
+    fn necessary_children_exprs(&self, outputs: &[usize]) -> Option<Vec<Vec<usize>>> {
+        // DataFusion adds the columns of `expressions`.
+        matches!(*self.work, Work::KeepOrder | Work::Barrier).then(|| vec![outputs.to_vec()])
+    }
+
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(name_of(&self.work))
     }
@@ -170,7 +177,7 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
 fn name_of(work: &Work) -> &'static str {
     match work {
         Work::FirstOfRun => "Unique",
-        Work::KeepOrder => "Subquery Scan",
+        Work::KeepOrder | Work::Barrier => "Subquery Scan",
         Work::Repeat => "Repeat",
         Work::ProjectSet(_) => "ProjectSet",
         Work::GroupingSets(_) => "GroupingSets",
@@ -317,7 +324,7 @@ impl Running {
                     Some(self.repeat_for_sets(sets, &batch)?)
                 }
                 (Work::FirstOfRun, Some(batch)) => Some(self.first_of_run(&batch)?),
-                (Work::KeepOrder, batch) => batch,
+                (Work::KeepOrder | Work::Barrier, batch) => batch,
                 (Work::Repeat, Some(batch)) => Some(self.repeat(&batch)?),
                 (Work::Sample, Some(batch)) => Some(self.sample(&batch)?),
                 (Work::Limit(work), Some(batch)) => {

@@ -1,4 +1,4 @@
-//! OPEN, FETCH, MOVE and CLOSE. The query runs when its cursor opens, and the rows are kept (`session::opened`).
+//! OPEN, FETCH, MOVE and CLOSE. The query runs when its cursor opens, and the rows are kept (`info::opened`).
 
 use super::{Rows, Run, binder, declared_type};
 use crate::exec::access::ExecContext;

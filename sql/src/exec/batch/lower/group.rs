@@ -57,6 +57,7 @@ impl Lowerer {
         if let Some(sets) = &query.grouping_sets {
             real = self.grouping_sets(&mut rel, &mut keys, sets)?;
         }
+        let rel = self.in_one_partition(rel)?;
         let (rel, mut made) = self.aggregate(rel, &keys, &calls, args, &loose, real.as_ref())?;
         let set = made.keys.get(key_count).cloned();
         made.keys.truncate(key_count);

@@ -3,14 +3,16 @@
 //! SQL promises nothing here, but PostgreSQL keeps the order and API generators build on it. DataFusion drops a sort that no
 //! operator requires, and deals sorted rows out to its threads.
 
-use super::Lowerer;
+use super::{Lowerer, Rel};
 use crate::exec::batch::leaf::PlanColumn;
 use crate::exec::batch::unary::Work;
 use crate::ir::{ExprKind, Query, rewrite};
 use crate::registry::Registry;
+use crate::resources::error::from_df;
 use crate::{Oid, Result};
 use datafusion::common::Column;
-use datafusion::logical_expr::LogicalPlanBuilder;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 
 /// Rows under a LIMIT that come in one batch, which no threads can share.
 const ONE_BATCH: usize = 1000;
@@ -33,17 +35,29 @@ fn lists(aggregate: Oid) -> bool {
 }
 
 impl Lowerer {
-    /// Rows that are sorted by `keys` stay so, if a query around this one shows their order.
+    /// The branches of a UNION are partitions even on one thread, and most of our aggregates cannot merge their states.
+    pub(super) fn in_one_partition(&self, rel: Rel) -> Result<Rel> {
+        if !rel.plan.exists(|step| Ok(matches!(step, LogicalPlan::Union(_)))).map_err(from_df)? {
+            return Ok(rel);
+        }
+        let rows = self.unary(rel.plan.into(), Work::KeepOrder, vec![], vec![])?;
+        Ok(Rel { plan: rows.build().map_err(from_df)?, scope: rel.scope })
+    }
+
+    /// Rows that are sorted by `keys` stay so, if a query around this one shows their order, or reads
+    /// those that OFFSET leaves.
     pub(super) fn keep_order(
         &self,
         rows: LogicalPlanBuilder,
         query: &Query,
         keys: &[&PlanColumn],
     ) -> Result<LogicalPlanBuilder> {
-        if !self.order_is_seen || keys.is_empty() {
+        let most = self.most_rows(query)?;
+        let is_cut =
+            self.depth.get() > 1 && most.is_none() && (query.offset.is_some() || query.limit.is_some());
+        if keys.is_empty() || !(self.order_is_seen || is_cut) {
             return Ok(rows);
         }
-        let most = self.most_rows(query)?;
         if most.is_none_or(|most| most > ONE_BATCH) {
             self.effort.stay_single();
         }

@@ -36,7 +36,7 @@ impl Change<'_, '_> {
 
     /// All rows have changed: what is deferrable, but not deferred, is checked. What a statement around this one has
     /// left open waits for that one's end.
-    pub(in crate::exec) async fn check_deferrable(&mut self) -> Result<()> {
+    pub(in crate::exec::write) async fn check_deferrable(&mut self) -> Result<()> {
         let ((shared, excluded), constraints) = (self.since, &self.cx.txn.constraints);
         if constraints.shared_from_now() > shared {
             Box::pin(shared_key::settle(self.cx, shared, false)).await?;
