@@ -34,6 +34,7 @@ mod language;
 mod literal;
 mod locking;
 mod membership;
+mod mention;
 mod merge;
 pub mod names;
 mod order;
@@ -63,8 +64,10 @@ mod xml;
 
 pub(crate) use coerce::is_polymorphic;
 pub(crate) use collation::{collated, no_collation, output_type};
+pub(crate) use group::keys_relied_on;
 pub(crate) use implied::{conjuncts_of, is_implied};
 pub(crate) use language::{with_language, without_collation};
+pub(crate) use mention::{Mentions, TextKind, mentions};
 pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
 pub(crate) use partition::{behind, partition_check};

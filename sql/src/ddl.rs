@@ -11,7 +11,7 @@
 //! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
-//!   expressions kept as text, which `volatility` looks at.
+//!   expressions kept as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
 
@@ -47,6 +47,8 @@ mod partition;
 mod policy;
 mod range;
 mod rename;
+mod renamed_type;
+mod respell;
 mod retype;
 mod rewrite;
 mod role;

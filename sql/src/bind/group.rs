@@ -7,8 +7,9 @@ use super::walk::{children, find, same};
 use crate::catalog::Descriptor;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromKind, Query};
 use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
-use crate::{Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
+use std::collections::BTreeSet;
 
 impl Binder<'_> {
     pub(super) fn group_by(&mut self, clause: &GroupByExpr) -> Result<()> {
@@ -145,14 +146,8 @@ impl Binder<'_> {
             let at = query.targets.iter().find_map(|t| find(&t.expr, &is_aggregate)).and_then(|e| e.at);
             return Err(place(SqlError::new(SqlState::INVALID_RECURSION, message), at));
         }
-        let outputs = query.targets.iter().map(|t| &t.expr);
-        let keys = query.order_by.iter().map(|k| &k.expr);
-        let windows = query
-            .windows
-            .iter()
-            .flat_map(|w| w.partition_by.iter().chain(w.order_by.iter().map(|k| &k.expr)));
-        for expr in outputs.chain(&query.having).chain(keys).chain(windows) {
-            if let Some((column, at)) = ungrouped(expr, query) {
+        for expr in over_groups(query) {
+            if let Some((column, at)) = ungrouped(expr, query, &mut |_| {}) {
                 let entry = &query.ranges[column.range.0 as usize];
                 let name = entry
                     .columns
@@ -168,6 +163,30 @@ impl Binder<'_> {
         }
         Ok(())
     }
+}
+
+/// The expressions that are computed for each group.
+fn over_groups(query: &Query) -> impl Iterator<Item = &Expr> {
+    let outputs = query.targets.iter().map(|t| &t.expr);
+    let keys = query.order_by.iter().map(|k| &k.expr);
+    let windows =
+        query.windows.iter().flat_map(|w| w.partition_by.iter().chain(w.order_by.iter().map(|k| &k.expr)));
+    outputs.chain(&query.having).chain(keys).chain(windows)
+}
+
+/// The primary indexes thanks to which a query shows columns that it does not group by; not those of views in it.
+pub(crate) fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
+    let mut keys = BTreeSet::new();
+    let mut view_depth = None;
+    query.for_each_query(0, &mut |query, depth| {
+        view_depth = view_depth.filter(|view| depth > *view).or(query.view.as_ref().map(|_| depth));
+        if query.aggregated && view_depth.is_none() {
+            for expr in over_groups(query) {
+                ungrouped(expr, query, &mut |key| keys.extend([key]));
+            }
+        }
+    });
+    keys
 }
 
 /// GROUPING may ask for grouping expressions only.
@@ -227,32 +246,42 @@ fn cube(parts: &[Vec<u32>]) -> Vec<Vec<u32>> {
     sets
 }
 
-/// The first column of the query itself that is neither grouped by nor inside an aggregate.
-fn ungrouped(expr: &Expr, query: &Query) -> Option<(ColumnRef, crate::ir::Offset)> {
+/// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` hears of the
+/// primary indexes that excuse one.
+fn ungrouped(
+    expr: &Expr,
+    query: &Query,
+    rely: &mut dyn FnMut(Oid),
+) -> Option<(ColumnRef, crate::ir::Offset)> {
     if query.group_by.iter().any(|g| same(g, expr)) {
         return None;
     }
     match &expr.kind {
         ExprKind::Aggregate(_) | ExprKind::Grouping(_) => None,
-        ExprKind::Column(c) if c.levels_up == 0 => (!depends_on_groups(*c, query)).then_some((*c, expr.at)),
-        _ => children(expr).into_iter().find_map(|c| ungrouped(c, query)),
+        ExprKind::Column(c) if c.levels_up == 0 => {
+            let Some(key) = grouped_key(*c, query) else { return Some((*c, expr.at)) };
+            rely(key);
+            None
+        }
+        _ => children(expr).into_iter().find_map(|c| ungrouped(c, query, rely)),
     }
 }
 
-/// A column depends on the groups when they hold its table's whole primary key.
-fn depends_on_groups(column: ColumnRef, query: &Query) -> bool {
+/// A column depends on the groups when they hold its table's whole primary key: that key's index.
+fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     if query.grouping_sets.is_some() {
-        return false;
+        return None;
     }
     let Some(FromKind::Table(table)) = query.ranges.get(column.range.0 as usize).map(|r| &r.kind) else {
-        return false;
+        return None;
     };
-    let Descriptor::Table(table) = &**table else { return false };
+    let Descriptor::Table(table) = &**table else { return None };
     let grouped = |number: i16| {
         query.group_by.iter().any(|g| {
             matches!(&g.kind, ExprKind::Column(c)
                 if c.levels_up == 0 && c.range == column.range && c.column == number)
         })
     };
-    !table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n))
+    (!table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n)))
+        .then_some(table.primary_key)
 }

@@ -60,6 +60,7 @@ impl Binder<'_> {
         let Datum::Text(text) = &value else {
             return Ok(Expr::constant(value, ty).with_at(at));
         };
+        self.mention_literal(at, to);
         if self.is_user_defined(to) {
             if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
                 // A text that is no value is refused here, where its place is known.

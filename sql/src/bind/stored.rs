@@ -1,6 +1,7 @@
 //! Queries that are kept as text: those of views. With the text stands what its names meant when it
 //! was written, so that renaming a table or a column, or adding one, changes nothing in the view.
 
+use super::mention::{Mentions, TextKind};
 use super::select::output_columns;
 use super::{BindContext, Binder};
 use crate::catalog::kept_text::KEPT_FUNCTION;
@@ -28,6 +29,8 @@ pub(super) enum Naming<'a> {
     Kept(&'a [StoredRelation]),
     /// The same, to be shown: its calls stay calls.
     Shown,
+    /// As `Stored` or `Kept`, and the places of literals and types are written down.
+    Traced(TextKind<'a>, RefCell<Mentions>),
 }
 
 /// Binds the query of a view that is being made; the second part is what the view keeps of it.
@@ -137,11 +140,17 @@ impl<'a> Binder<'a> {
         }
     }
 
+    fn stored_query(&self) -> Option<&'a StoredQuery> {
+        match self.names {
+            Naming::Stored(stored) | Naming::Traced(TextKind::Query(stored), _) => Some(stored),
+            _ => None,
+        }
+    }
+
     fn stored_relation(&self, name: &str) -> Option<&'a StoredRelation> {
         let relations = match self.names {
-            Naming::Stored(stored) => &stored.relations[..],
-            Naming::Kept(relations) => relations,
-            _ => return None,
+            Naming::Kept(relations) | Naming::Traced(TextKind::Policy(_, relations), _) => relations,
+            _ => &self.stored_query()?.relations[..],
         };
         relations.iter().find(|relation| relation.name == name)
     }
@@ -152,10 +161,7 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn stored_type(&self, name: &str) -> Option<Oid> {
-        match self.names {
-            Naming::Stored(stored) => stored.types.iter().find(|(n, _)| n == name).map(|(_, oid)| *oid),
-            _ => None,
-        }
+        self.stored_query()?.types.iter().find(|(n, _)| n == name).map(|(_, oid)| *oid)
     }
 
     /// Writes down what a relation's name means, where that is asked for.
@@ -175,7 +181,7 @@ impl<'a> Binder<'a> {
 
     /// The function that the call at a place meant when it was written down.
     pub(super) fn stored_function(&self, at: Offset) -> Option<&'a FunctionDescriptor> {
-        let Naming::Stored(stored) = self.names else { return None };
+        let stored = self.stored_query()?;
         let (_, oid) = stored.functions.iter().find(|(place, _)| Some(*place) == at)?;
         self.catalog.function(*oid)
     }
@@ -191,7 +197,7 @@ impl<'a> Binder<'a> {
     /// Whether the text is that of a definition. What it calls was settled when it was made: a name that stands in it now is
     /// one of PostgreSQL's own, and nobody takes it over with a function that fits better.
     pub(super) fn is_kept(&self) -> bool {
-        matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown)
+        matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown | Naming::Traced(..))
     }
 
     pub(super) fn note_function(&self, at: Offset, oid: Oid) {
@@ -202,9 +208,8 @@ impl<'a> Binder<'a> {
 
     /// The user's cast between two types. A view knows only those that it was made with.
     pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
-        self.catalog.cast(from, to).filter(|cast| match self.names {
-            Naming::Stored(stored) => stored.types.iter().any(|(_, noted)| *noted == cast.oid),
-            _ => true,
+        self.catalog.cast(from, to).filter(|cast| {
+            self.stored_query().is_none_or(|stored| stored.types.iter().any(|(_, noted)| *noted == cast.oid))
         })
     }
 

@@ -116,6 +116,7 @@ impl Binder<'_> {
             Some(at) => e.at(at),
             None => e,
         })?;
+        self.mention_type(name, ty.oid);
         let numbers: Vec<u64> = modifiers.iter().filter_map(|m| m.trim().parse().ok()).collect();
         let typmod = match (ty.oid, numbers.as_slice()) {
             (_, []) => -1,
@@ -172,12 +173,15 @@ impl Binder<'_> {
             Some(at) => e.at(at),
             None => e,
         };
+        let dotted = format!("{schema}.{name}");
+        if let Some(oid) = self.stored_type(&dotted) {
+            return Ok(self.ty(oid));
+        }
         let Some(oid) = self.schema_named(schema) else {
             let message = format!("schema \"{schema}\" does not exist");
             return Err(place(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message)));
         };
-        let dotted = format!("{schema}.{name}");
-        match self.stored_type(&dotted).or_else(|| self.catalog.type_named(oid, name)) {
+        match self.catalog.type_named(oid, name) {
             Some(oid) => {
                 self.note_type(&dotted, oid);
                 Ok(self.ty(oid))

@@ -1,6 +1,7 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
-use super::{names, partition};
+use super::renamed_type::Renamed;
+use super::{index, names, partition};
 use crate::catalog::store::{descriptor_key, encode, name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
@@ -33,8 +34,12 @@ pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor)
     Ok(())
 }
 
-/// Writes a changed object, and what has to change with it: the partitions of a table.
+/// Writes a changed object, and what has to change with it: the partitions of a table, the texts that name a type.
 pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
+    let old = cx.txn.catalog().snapshot().get(descriptor.oid());
+    if let Some(renamed) = old.and_then(|old| Renamed::between(old, &descriptor)) {
+        return write_renamed(cx, descriptor, renamed).await;
+    }
     let partitioned = match &descriptor {
         Descriptor::Table(table) if table.partitioned.is_some() => Some(table.oid),
         _ => None,
@@ -44,6 +49,19 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
         Some(table) => partition::update(cx, table).await,
         None => Ok(()),
     }
+}
+
+async fn write_renamed(cx: &mut ExecContext<'_>, descriptor: Descriptor, renamed: Renamed) -> Result<()> {
+    let before = cx.txn.catalog().shared().clone();
+    write(cx, descriptor).await?;
+    for follower in renamed.followers(&before, cx.txn.catalog().snapshot(), cx.info)? {
+        if let Descriptor::Index(index) = &follower {
+            let table = index::current(cx, index.table)?;
+            exclude_writers(cx, &table).await?;
+        }
+        write(cx, follower).await?;
+    }
+    Ok(())
 }
 
 /// Writes one changed object. Whoever uses it through the old descriptor finishes first.

@@ -157,7 +157,8 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                 let keys = table.foreign_keys.iter().map(|k| Object::Constraint(oid, k.oid));
                 let defaults = table.live_columns().filter(|c| c.default.is_some());
                 let defaults = defaults.map(|c| Object::Default(oid, c.number));
-                indexes.chain(keys).chain(defaults).for_each(|part| add(part, Bond::Part));
+                let policies = table.row_security.policies.iter().map(|p| Object::Policy(oid, p.oid));
+                indexes.chain(keys).chain(defaults).chain(policies).for_each(|part| add(part, Bond::Part));
                 owned_sequences(catalog, oid, None, &mut add);
                 if table.partitioned.is_some() {
                     let partitions = catalog.partitions(oid).into_iter();
@@ -289,6 +290,13 @@ fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
     for (view, query) in stored_queries(catalog) {
         if query.relations.iter().any(|r| r.oid == oid) {
             add(Object::Whole(view), Bond::Use);
+        }
+    }
+    for table in tables(catalog) {
+        for policy in &table.row_security.policies {
+            if policy.using_relations.iter().chain(&policy.check_relations).any(|r| r.oid == oid) {
+                add(Object::Policy(table.oid, policy.oid), Bond::Use);
+            }
         }
     }
     for (table, key) in keys_at(catalog, |key| key.referenced_table == oid) {

@@ -268,7 +268,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
 
 pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
     let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), resolve_type(cx, &arg.ty)?);
-    let default = arg.default.as_ref().map(|default| stored::kept_text(cx, default.to_string(), None));
+    let default = arg.default.as_ref().map(|default| stored::kept_value(cx, default.to_string(), None, ty));
     if let Some(text) = &default {
         bind_text(cx, text, None, ty)?;
     }

@@ -2,9 +2,10 @@
 
 use super::binding::with_binder;
 use super::names::{self, find, fold, no_relation, table};
+use super::respell::with_fixed_times;
 use super::stored::named_by_oid;
 use super::{change, index, partition, role};
-use crate::bind::{bind_policy, names_in_policy};
+use crate::bind::{TextKind, bind_policy, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::parse::access::RoleName;
@@ -90,7 +91,8 @@ fn kept_condition(
 ) -> Result<(String, Vec<StoredRelation>)> {
     let text = expr.to_string();
     let names = with_binder(cx, |bind_cx| names_in_policy(bind_cx, table, &text))?;
-    Ok((named_by_oid(text, names.functions), names.relations))
+    let text = named_by_oid(text, names.functions);
+    Ok((with_fixed_times(cx, text, TextKind::Policy(table, &names.relations)), names.relations))
 }
 
 fn missing(name: &str, table: &str) -> SqlError {

@@ -2,7 +2,8 @@
 //! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
 
 use super::binding::{bind_default, with_binder};
-use crate::bind::{bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called};
+use super::respell::with_fixed_times;
+use crate::bind::{TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called};
 use crate::catalog::{CatalogSnapshot, NEXTVAL, TableDescriptor, kept_function};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
@@ -118,8 +119,23 @@ fn identifier_end(text: &str, at: usize) -> usize {
     at + length
 }
 
-/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID.
+/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID, dates and
+/// times are fixed.
 pub(super) fn kept_text(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
+    with_fixed_times(cx, with_kept_calls(cx, text, table), TextKind::Value(table, None))
+}
+
+/// As `kept_text`, of an expression that is assigned to a type.
+pub(super) fn kept_value(
+    cx: &ExecContext<'_>,
+    text: String,
+    table: Option<&TableDescriptor>,
+    ty: TypeRef,
+) -> String {
+    with_fixed_times(cx, with_kept_calls(cx, text, table), TextKind::Value(table, Some(ty)))
+}
+
+fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
     if !text.contains('(') {
         return text;
     }
@@ -140,7 +156,7 @@ pub(super) fn granted_text(
         let object = privilege::Object::function(function);
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
     }
-    let text = named_by_oid(text, called);
+    let text = with_fixed_times(cx, named_by_oid(text, called), TextKind::Value(table, None));
     // Binding asks for the right to what their bodies call.
     match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),
@@ -167,7 +183,7 @@ pub(super) fn default_text(
     value: &sqlparser::ast::Expr,
     ty: TypeRef,
 ) -> Result<Option<String>> {
-    let text = kept_text(cx, value.to_string(), None);
+    let text = kept_value(cx, value.to_string(), None, ty);
     let bound = bind_default(cx, &text, ty)?;
     if matches!(bound.kind, ExprKind::Const(Datum::Null)) {
         return Ok(None);

@@ -260,7 +260,7 @@ pub(super) fn new_column(
 /// A generated column is made of the row's own values, and always the same.
 pub(super) fn settle_generated(table: &mut TableDescriptor, at: usize, cx: &ExecContext<'_>) -> Result<()> {
     let Some(text) = table.columns[at].generated.take() else { return Ok(()) };
-    let text = stored::kept_text(cx, text, Some(&*table));
+    let text = stored::kept_value(cx, text, Some(&*table), table.columns[at].ty);
     table.columns[at].generated = Some(text.clone());
     let refused = |message| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;

@@ -1,6 +1,7 @@
 //! CREATE and DROP TRIGGER.
 
 use super::names::{self, display, fold};
+use super::respell::with_fixed_times;
 use super::{change, function};
 use crate::catalog::{Descriptor, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
@@ -54,7 +55,10 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         each_row: create.each_row,
         events: create.events.clone(),
         columns,
-        condition: create.condition.as_ref().map(ToString::to_string),
+        condition: create
+            .condition
+            .as_ref()
+            .map(|when| with_fixed_times(cx, when.to_string(), bind::TextKind::Trigger(&table))),
         args: create.args.clone(),
         disabled: false,
         constraint,

@@ -1,7 +1,7 @@
 //! CREATE and ALTER TYPE and DOMAIN; `composite` has the types of several fields.
 
 use super::names::{display, fold, missing, new_schema, parts, path, schema_named};
-use super::stored::{granted_text, kept_text};
+use super::stored::{granted_text, kept_value};
 use super::{change, composite, drop, owner, rewrite, temporary};
 use crate::catalog::{
     CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
@@ -79,7 +79,7 @@ pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_
     let base = binding::collated(cx, resolve_type(cx, &create.base)?, create.collation.as_ref())?;
     let mut domain = Domain { base, not_null: create.not_null, default: None, checks: vec![] };
     if let Some(default) = &create.default {
-        let text = kept_text(cx, default.to_string(), None);
+        let text = kept_value(cx, default.to_string(), None, base);
         bind_default(cx, &text, base)?;
         domain.default = Some(text);
     }
@@ -270,7 +270,7 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
     };
     match action {
         AlterAction::Default { value, .. } => {
-            let text = value.as_ref().map(|value| kept_text(cx, value.to_string(), None));
+            let text = value.as_ref().map(|value| kept_value(cx, value.to_string(), None, domain.base));
             if let Some(text) = &text {
                 bind_default(cx, text, domain.base)?;
             }

@@ -2,8 +2,8 @@
 
 use super::binding::with_binder;
 use super::names::fold;
-use super::{change, temporary};
-use crate::bind::{Names, bind_stored, output_type};
+use super::{change, respell, temporary};
+use crate::bind::{Names, TextKind, bind_stored, output_type};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
@@ -74,7 +74,9 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    with_binder(cx, |bind_cx| bind_stored(bind_cx, query))
+    let (query, mut stored) = with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?;
+    respell::fixed_times(cx, &stored.text, TextKind::Query(&stored)).apply_to_query(&mut stored);
+    Ok((query, stored))
 }
 
 pub(super) fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool {

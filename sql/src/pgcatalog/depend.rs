@@ -9,6 +9,7 @@ use super::constraint::tables;
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
+use crate::bind::keys_relied_on;
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
@@ -211,6 +212,8 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
     let called = BTreeSet::from_iter(view.query.functions.iter().map(|(_, function)| *function));
     rows.extend(called.into_iter().map(|function| row(rule, (PG_PROC, function, 0), 'n')));
     let Ok(query) = bound_view(&cx.names(), view) else { return };
+    let keys = keys_relied_on(&query).into_iter().filter_map(|key| cx.catalog.index(key));
+    rows.extend(keys.map(|key| row(rule, (PG_CONSTRAINT, key.constraint, 0), 'n')));
     for (relation, columns) in relations_read(cx.catalog, &query) {
         let none = [0];
         let columns = if columns.is_empty() { &none[..] } else { &columns };

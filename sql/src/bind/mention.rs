@@ -1,0 +1,103 @@
+//! Where the text of a definition has literals and names of types, and what they are bound as. `ddl::respell` writes
+//! them anew.
+
+use super::scope::Clause;
+use super::stored::Naming;
+use super::{Binder, ParamTypes};
+use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
+use crate::info::SessionInfo;
+use crate::ir::Offset;
+use crate::parse::lexer::{end_of, offset_of};
+use crate::parse::{self, Body};
+use crate::types::TypeRef;
+use crate::{Oid, Result};
+use sqlparser::ast::{self, ObjectName};
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// What a text is to its definition.
+#[derive(Clone, Copy)]
+pub(crate) enum TextKind<'a> {
+    /// An expression over the row of a table, if any, that is assigned to a type, if any.
+    Value(Option<&'a TableDescriptor>, Option<TypeRef>),
+    Policy(&'a TableDescriptor, &'a [StoredRelation]),
+    /// WHEN, over `old` and `new`.
+    Trigger(&'a TableDescriptor),
+    Query(&'a StoredQuery),
+}
+
+/// Places are byte offsets; one that is bound several times is there several times.
+#[derive(Default)]
+pub(crate) struct Mentions {
+    /// Where each begins, and its type.
+    pub(crate) literals: Vec<(usize, Oid)>,
+    pub(crate) types: Vec<(Range<usize>, Oid)>,
+}
+
+/// What a text itself mentions, without the views and functions that it uses. Of one that does not bind: what is found
+/// before the fault.
+pub(crate) fn mentions(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    path: &[Oid],
+    text: &str,
+    kind: TextKind<'_>,
+) -> Mentions {
+    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<()>| {
+        let mut params = ParamTypes::default();
+        let mut binder = Binder::new(catalog, path, session, &mut params, text);
+        binder.names = Naming::Traced(kind, RefCell::default());
+        // The fault is told to whoever uses the text.
+        let _ = bind(&mut binder);
+        match binder.names {
+            Naming::Traced(_, found) => Ok(found.into_inner()),
+            _ => Ok(Mentions::default()),
+        }
+    };
+    let found = match kind {
+        TextKind::Query(_) => parse::parse(text).and_then(|statements| match statements.first() {
+            Some(parse::Statement { body: Body::Bindable(tree), nesting, .. }) => {
+                parse::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree).map(drop)))
+            }
+            _ => Ok(Mentions::default()),
+        }),
+        _ => parse::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
+    };
+    found.unwrap_or_default()
+}
+
+impl Binder<'_> {
+    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<()> {
+        let shared = |table: &TableDescriptor| Arc::new(Descriptor::Table(table.clone()));
+        self.push_level();
+        match kind {
+            TextKind::Value(Some(table), _) | TextKind::Policy(table, _) => {
+                self.add_table(&shared(table), table.name.clone(), true)?;
+            }
+            TextKind::Trigger(table) => {
+                self.add_table(&shared(table), "old".to_owned(), false)?;
+                self.add_table(&shared(table), "new".to_owned(), false)?;
+            }
+            TextKind::Value(None, _) | TextKind::Query(_) => {}
+        }
+        let expr = self.expr_in(Clause::Where, tree)?;
+        if let TextKind::Value(_, Some(want)) = kind {
+            self.assign(expr, want, None)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn mention_literal(&self, at: Offset, ty: Oid) {
+        if let (Naming::Traced(_, found), Some(at)) = (&self.names, at) {
+            found.borrow_mut().literals.push((at, ty));
+        }
+    }
+
+    pub(super) fn mention_type(&self, name: &ObjectName, ty: Oid) {
+        let Naming::Traced(_, found) = &self.names else { return };
+        let start = name.0.first().and_then(|part| offset_of(part.as_ident()?.span));
+        let end = name.0.last().and_then(|part| end_of(part.as_ident()?.span));
+        found.borrow_mut().types.extend(start.zip(end).map(|(start, end)| (start..end, ty)));
+    }
+}

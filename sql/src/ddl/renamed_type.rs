@@ -1,0 +1,202 @@
+//! Texts of definitions follow a new name of a type, of its schema or of an enum's label. They are bound in the catalog
+//! as it was, and what meant the renamed thing there is written anew.
+
+use super::respell::Edits;
+use crate::bind::{TextKind, mentions};
+use crate::catalog::store::encode;
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, Partition, PartitionBound, RangeEdge, StoredQuery, TableDescriptor,
+    TypeDefinition, TypeDescriptor, domain_row, schema_name,
+};
+use crate::info::SessionInfo;
+use crate::quote::quote_identifier;
+use crate::types::{Datum, Io, TypeRef};
+use crate::{Oid, Result};
+use std::sync::Arc;
+
+/// What gets another name.
+pub(super) enum Renamed {
+    /// One type, or those of a schema.
+    Types,
+    Label {
+        oid: Oid,
+        to: String,
+    },
+}
+
+impl Renamed {
+    pub(super) fn between(old: &Descriptor, new: &Descriptor) -> Option<Renamed> {
+        if matches!(old, Descriptor::Type(_) | Descriptor::Composite(_) | Descriptor::Schema(_))
+            && (old.schema(), old.name()) != (new.schema(), new.name())
+        {
+            return Some(Renamed::Types);
+        }
+        let (Descriptor::Type(old), Descriptor::Type(new)) = (old, new) else { return None };
+        let (old, new) = (old.enum_labels()?, new.enum_labels()?);
+        let mut pairs = old.values.iter().zip(old.labels).zip(new.values.iter().zip(new.labels));
+        let (_, (value, to)) = pairs.find(|(old, new)| old.0.oid == new.0.oid && old.1 != new.1)?;
+        Some(Renamed::Label { oid: value.oid, to: to.clone() })
+    }
+
+    /// The objects whose texts change with it, as they have to be.
+    pub(super) fn followers(
+        self,
+        before: &CatalogSnapshot,
+        after: &CatalogSnapshot,
+        session: &SessionInfo,
+    ) -> Result<Vec<Descriptor>> {
+        // Nothing is run, and no text may be missed for lack of rights.
+        let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..session.clone() };
+        let renaming = Renaming { what: self, before, after, session };
+        let mut changed = vec![];
+        for old in after.objects() {
+            let mut new = Descriptor::clone(old);
+            renaming.object(&mut new);
+            if encode(old)? != encode(&new)? {
+                changed.push(new);
+            }
+        }
+        changed.sort_by_key(Descriptor::oid);
+        Ok(changed)
+    }
+}
+
+struct Renaming<'c> {
+    what: Renamed,
+    before: &'c CatalogSnapshot,
+    after: &'c CatalogSnapshot,
+    session: SessionInfo,
+}
+
+impl Renaming<'_> {
+    fn object(&self, object: &mut Descriptor) {
+        let home = self.before.get(object.oid()).and_then(|old| old.schema()).unwrap_or(Oid::PUBLIC);
+        match object {
+            Descriptor::Table(table) => self.table(table),
+            Descriptor::View(view) => self.query(&mut view.query, home),
+            Descriptor::Index(index) => {
+                let kind = TextKind::Value(self.before.table(index.table), None);
+                let keys = index.columns.iter_mut().filter_map(|column| column.expr.as_mut());
+                self.texts(keys.chain(&mut index.predicate), home, kind);
+            }
+            Descriptor::Type(TypeDescriptor { definition: TypeDefinition::Domain(domain), .. }) => {
+                self.texts(&mut domain.default, home, TextKind::Value(None, Some(domain.base)));
+                let row = domain_row(domain.base);
+                let checks = domain.checks.iter_mut().map(|check| &mut check.expr);
+                self.texts(checks, row.schema, TextKind::Value(Some(&row), None));
+            }
+            Descriptor::Function(function) => {
+                for arg in &mut function.args {
+                    self.texts(&mut arg.default, home, TextKind::Value(None, Some(arg.ty)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn table(&self, table: &mut TableDescriptor) {
+        let Some(old) = self.before.table(table.oid) else { return };
+        let home = old.schema;
+        for column in &mut table.columns {
+            let texts = column.default.iter_mut().chain(&mut column.generated);
+            self.texts(texts, home, TextKind::Value(Some(old), Some(column.ty)));
+            column.missing.iter_mut().for_each(|text| self.value(column.ty, text));
+        }
+        let checks = table.checks.iter_mut().map(|check| &mut check.expr);
+        let counted = table.statistics.iter_mut().flat_map(|statistics| &mut statistics.expressions);
+        self.texts(checks.chain(counted), home, TextKind::Value(Some(old), None));
+        for policy in &mut table.row_security.policies {
+            self.texts(&mut policy.using, home, TextKind::Policy(old, &policy.using_relations));
+            self.texts(&mut policy.check, home, TextKind::Policy(old, &policy.check_relations));
+        }
+        let conditions = table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
+        self.texts(conditions, home, TextKind::Trigger(old));
+        table.materialized.iter_mut().for_each(|view| self.query(&mut view.query, home));
+        table.partition.iter_mut().for_each(|partition| self.bounds(partition));
+    }
+
+    fn bounds(&self, partition: &mut Partition) {
+        let Some(whole) = self.before.table(partition.of) else { return };
+        let key = whole.partitioned.iter().flat_map(|key| &key.columns);
+        for (at, column) in key.filter_map(|number| whole.column(*number)).enumerate() {
+            match &mut partition.bound {
+                PartitionBound::Default => {}
+                PartitionBound::List(values) => {
+                    values.iter_mut().flatten().for_each(|text| self.value(column.ty, text));
+                }
+                PartitionBound::Range { from, to } => {
+                    for edge in [from.get_mut(at), to.get_mut(at)] {
+                        if let Some(RangeEdge::Value(text)) = edge {
+                            self.value(column.ty, text);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// A query knows its types by OID.
+    fn query(&self, query: &mut StoredQuery, home: Oid) {
+        if matches!(self.what, Renamed::Label { .. }) {
+            self.edits(&query.text, home, TextKind::Query(query)).apply_to_query(query);
+        }
+    }
+
+    fn texts<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>, home: Oid, kind: TextKind<'_>) {
+        texts.into_iter().for_each(|text| self.edits(text, home, kind).apply(text));
+    }
+
+    /// `home`: the schema of the object that keeps the text.
+    fn edits(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Edits {
+        // The search path of a default is not kept. A name in it most likely means its column's type.
+        let of_column = match kind {
+            TextKind::Value(_, Some(ty)) => self.before.type_by_oid(ty.oid).map(|ty| ty.schema),
+            _ => None,
+        };
+        let mut path: Vec<Oid> = of_column.into_iter().chain([home, Oid::PUBLIC]).collect();
+        path.extend_from_slice(&self.session.search_path);
+        let found = mentions(self.before, &self.session, &path, text, kind);
+        match self.what {
+            Renamed::Label { .. } => Edits::of_literals(text, &found, |ty, old| self.relabelled(ty, old)),
+            Renamed::Types => Edits::new(found.types.into_iter().filter_map(|(place, ty)| {
+                let new = full_name(self.after, ty)?;
+                (new != full_name(self.before, ty)?).then_some((place, new))
+            })),
+        }
+    }
+
+    fn value(&self, ty: TypeRef, text: &mut String) {
+        if let Some(new) = self.relabelled(self.before.base_type(ty).oid, text) {
+            *text = new;
+        }
+    }
+
+    /// The new text of a value that has the label in it.
+    fn relabelled(&self, ty: Oid, text: &str) -> Option<String> {
+        let Renamed::Label { oid, to } = &self.what else { return None };
+        let io = Io { fmt: &Default::default(), lookup: self.before, now: None };
+        let mut value = io.input(TypeRef::of(ty), text).ok()?;
+        (relabel(&mut value, *oid, to) > 0).then(|| io.to_text(ty, &value))?
+    }
+}
+
+/// Gives a label another text; how often the value has it.
+fn relabel(value: &mut Datum, label: Oid, to: &str) -> usize {
+    let inner = |value: &mut Datum| relabel(value, label, to);
+    match value {
+        Datum::Enum(value) if value.oid == label => {
+            value.text = to.into();
+            1
+        }
+        Datum::Array(array) => Arc::make_mut(array).items.iter_mut().map(inner).sum(),
+        Datum::Record(record) => Arc::make_mut(record).fields.iter_mut().map(|(_, field)| inner(field)).sum(),
+        _ => 0,
+    }
+}
+
+/// With its schema: no other type takes its place then.
+fn full_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
+    let ty = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
+    let schema = schema_name(catalog, ty.schema()?);
+    Some(format!("{}.{}", quote_identifier(&schema), quote_identifier(ty.name())))
+}

@@ -1,0 +1,87 @@
+//! Other spellings in the text of a definition, so that it goes on meaning what it meant. Here its dates and times are
+//! made the same to every session; `renamed_type` makes it follow new names.
+
+use crate::Oid;
+use crate::bind::{Mentions, TextKind, mentions};
+use crate::catalog::StoredQuery;
+use crate::exec::access::ExecContext;
+use crate::parse::lexer::{end_of, offset_of, tokens};
+use crate::quote::quote_literal;
+use crate::registry::Registry;
+use crate::types::format::OutputFormat;
+use crate::types::{Io, TypeRef};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// Byte ranges of a text, the last one first, and what takes their places.
+#[derive(Default)]
+pub(super) struct Edits(Vec<(Range<usize>, String)>);
+
+impl Edits {
+    pub(super) fn new(edits: impl Iterator<Item = (Range<usize>, String)>) -> Edits {
+        let by_start = BTreeMap::from_iter(edits.map(|edit| (edit.0.start, edit)));
+        Edits(by_start.into_values().rev().collect())
+    }
+
+    /// The literals for which `spell` has another text, unless they are read as several types that disagree on it.
+    pub(super) fn of_literals(
+        text: &str,
+        found: &Mentions,
+        spell: impl Fn(Oid, &str) -> Option<String>,
+    ) -> Edits {
+        let mut types: BTreeMap<usize, Vec<Oid>> = BTreeMap::new();
+        found.literals.iter().for_each(|(at, ty)| types.entry(*at).or_default().push(*ty));
+        let edit = |token: TokenWithSpan| {
+            let Token::SingleQuotedString(old) = &token.token else { return None };
+            let place = offset_of(token.span)?..end_of(token.span)?;
+            let mut spellings = types.get(&place.start)?.iter().map(|ty| spell(*ty, old));
+            let new = spellings.next()?.filter(|new| new != old)?;
+            let quoted = quote_literal(&new);
+            // The E of a string with escapes must not join a word before it.
+            let quoted = if quoted.starts_with('E') { format!(" {quoted}") } else { quoted };
+            spellings.all(|other| other.as_ref() == Some(&new)).then_some((place, quoted))
+        };
+        Edits::new(tokens(text).unwrap_or_default().into_iter().filter_map(edit))
+    }
+
+    pub(super) fn apply(&self, text: &mut String) {
+        self.0.iter().for_each(|(place, new)| text.replace_range(place.clone(), new));
+    }
+
+    /// A query knows its functions by their places, which move.
+    pub(super) fn apply_to_query(&self, query: &mut StoredQuery) {
+        self.apply(&mut query.text);
+        for (place, new) in &self.0 {
+            let behind = query.functions.iter_mut().filter(|(at, _)| *at >= place.end);
+            behind.for_each(|(at, _)| *at = *at - place.len() + new.len());
+        }
+    }
+}
+
+/// The text with dates and times that depend neither on a session's settings nor on the moment.
+pub(super) fn with_fixed_times(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
+    fixed_times(cx, &text, kind).apply(&mut text);
+    text
+}
+
+pub(super) fn fixed_times(cx: &ExecContext<'_>, text: &str, kind: TextKind<'_>) -> Edits {
+    if !text.contains(['\'', '$']) {
+        return Edits::default();
+    }
+    let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, text, kind);
+    let reader = Io { now: Some(cx.info.transaction_start), ..Io::new(&cx.info.format) };
+    // With the session's offset, the text keeps its day and hour if its column loses the time zone.
+    let iso = OutputFormat { time_zone: cx.info.format.time_zone.clone(), ..OutputFormat::default() };
+    Edits::of_literals(text, &found, |ty, old| {
+        let value = has_times(ty).then(|| reader.input(TypeRef::of(ty), old))?.ok()?;
+        Io::new(&iso).to_text(ty, &value)
+    })
+}
+
+fn has_times(ty: Oid) -> bool {
+    let registry = Registry::get();
+    let ty = registry.array_element(ty).unwrap_or(ty);
+    let ty = registry.range(ty).map_or(ty, |range| range.element);
+    matches!(ty, Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ)
+}
