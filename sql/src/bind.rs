@@ -5,6 +5,7 @@
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `mention`: the places of literals and type names in definitions.
 //! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types; `collation` and
 //!   `language`: the order of texts.

@@ -119,11 +119,17 @@ async fn a_timeout_holds_from_the_next_statement_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_reads_nothing_is_terminated() {
     let (server, _dir) = Server::insecure();
-    let many = "select repeat('x', 1000) from generate_series(1, 300000)";
     let mut deaf = Wire::open(&server).await;
-    deaf.send(many).await;
+    deaf.send("select repeat('x', 20000000)").await;
     let pid = deaf.pid();
-    wait_for(&server, pid, "active").await;
+    // No socket holds this row: once it begins to arrive, the server is stuck in writing it.
+    let mut begun = [0; 4096];
+    let arrives = async {
+        while deaf.socket.peek(&mut begun).await.unwrap() < begun.len() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(PATIENCE, arrives).await.expect("the row is sent");
     let admin = server.client().await;
     assert_eq!(value(&admin, &format!("select pg_terminate_backend({pid})")).await, "t");
     wait_for(&server, pid, "").await;

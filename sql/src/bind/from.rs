@@ -181,7 +181,7 @@ impl Binder<'_> {
     /// 55000 for a materialized view without rows of its own yet; a new view may still name it.
     fn refuse_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
         let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
-        if !is_empty || matches!(self.names, Naming::Noted(_) | Naming::Shown) {
+        if !is_empty || matches!(self.names, Naming::Noted(_) | Naming::Shown | Naming::Traced(..)) {
             return Ok(());
         }
         let message = format!("materialized view \"{}\" has not been populated", table.name);
