@@ -57,6 +57,7 @@ impl Node {
             memory_bytes: budget.shared,
             limit_bytes: usize::try_from(config.memory).unwrap_or(usize::MAX),
             requirements: store.clone(),
+            cluster: Arc::new(sql::shared::Alone),
         };
         let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
         // Only now does the directory hold a database: an earlier crash begins anew.

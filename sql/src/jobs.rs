@@ -62,7 +62,10 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
         tracing::warn!(%error, job = record.id.0, command = %record.command, "a job has ended early");
         if job.wants_driver() {
             // It could not even be given up, perhaps for want of space.
-            tokio::time::sleep(RETRY).await;
+            tokio::select! {
+                () = tokio::time::sleep(RETRY) => {}
+                () = node.stops() => {}
+            }
         }
     }
 }

@@ -19,11 +19,12 @@ use crate::pgcatalog::CatalogShelf;
 use crate::plan::Bodies;
 use crate::resources::Engine;
 use crate::shared::counter::{self, Counter};
-use crate::shared::{ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Xids};
+use crate::shared::{Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Xids};
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;
 use crate::{Oid, Result, SqlError, txn_error};
 use std::sync::Arc;
+use tokio::sync::watch;
 use txn::TxnDb;
 
 /// Bounds of the SQL layer of one node.
@@ -35,6 +36,7 @@ pub struct SqlOptions {
     pub limit_bytes: usize,
     /// Where the storage says what its readers must know.
     pub requirements: Arc<dyn Requirements>,
+    pub cluster: Arc<dyn Cluster>,
 }
 
 pub struct SqlNode {
@@ -56,6 +58,8 @@ pub struct SqlNode {
     pub xids: Arc<Xids>,
     /// Memory and threads of queries.
     pub engine: Engine,
+    /// Becomes true when the node stops.
+    stopping: watch::Sender<bool>,
 }
 
 impl std::fmt::Debug for SqlNode {
@@ -92,6 +96,7 @@ impl SqlNode {
             xids: Xids::start(&db).await?,
             engine,
             options,
+            stopping: watch::Sender::new(false),
         });
         node.drop_leftovers().await?;
         collector::start(&node);
@@ -100,11 +105,20 @@ impl SqlNode {
         Ok(node)
     }
 
-    /// Ends the sagas, queries and jobs that still run: their threads read the store.
+    /// Ends the collector, and the sagas, queries and jobs that still run: their threads read the store.
     pub async fn stop(&self) {
+        // Jobs first: one that wakes from its pause must find no new driver.
+        self.jobs.close();
+        self.stopping.send_replace(true);
         self.sagas.stopped().await;
-        self.jobs.stop().await;
+        self.jobs.stopped().await;
         self.engine.stop().await;
+    }
+
+    /// Ends when the node stops or is dropped; it does not keep the node.
+    pub(crate) fn stops(&self) -> impl Future<Output = ()> + use<> {
+        let mut stopping = self.stopping.subscribe();
+        async move { drop(stopping.wait_for(|stopping| *stopping).await) }
     }
 
     /// What a session's functions and system views see of it.
@@ -114,6 +128,7 @@ impl SqlNode {
             xids: self.xids.clone(),
             exported: self.exported.clone(),
             jobs: self.jobs.clone(),
+            cluster: self.options.cluster.clone(),
         }
     }
 

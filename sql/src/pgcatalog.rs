@@ -8,7 +8,7 @@
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
-//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`.
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `deparse`, `expression` and `query`: definitions as SQL text.
 
@@ -16,6 +16,7 @@ mod activity;
 mod aggregate;
 mod attribute;
 pub(crate) mod cast;
+mod cluster;
 pub(crate) mod collation;
 mod column_statistics;
 pub(crate) mod comment;

@@ -63,7 +63,10 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Call
                 Err(_) if node.sagas.is_closing() => return,
                 Err(error) => {
                     tracing::warn!(%error, "sagas cannot go on yet");
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::select! {
+                        () = tokio::time::sleep(LOOK_EVERY) => {}
+                        () = node.sagas.closes() => return,
+                    }
                 }
             }
         };

@@ -7,7 +7,8 @@
 //! - any error goes to `fail`, which rolls back or marks the block as failed.
 //!
 //! Files:
-//! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself.
+//! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
+//!   `image`: what moves to another node.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`, `cursor`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
@@ -23,6 +24,7 @@ mod deferred;
 mod ending;
 mod execute;
 mod extended;
+mod image;
 mod job;
 mod lifecycle;
 mod past;
@@ -36,6 +38,7 @@ mod tables;
 pub mod transaction;
 mod utility;
 
+pub use image::SessionImage;
 pub use lifecycle::{Session, SessionStart, Step};
 pub use portals::{Formats, Portal};
 pub use statements::Prepared;

@@ -3,7 +3,7 @@
 //! - `definition`: the table: name, type, unit, bounds, default, who may change it and when.
 //! - `value`: text to canonical value and back (units, booleans, enums), with PostgreSQL's messages.
 //! - `check`: the settings whose values mean something to this server, and those it must refuse.
-//! - `live`: the picture of settings in typed form that the hot paths read.
+//! - `live`: the picture of settings in typed form that the hot paths read. `image`: the values, for another node.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
@@ -11,6 +11,7 @@
 
 mod check;
 mod definition;
+mod image;
 mod list;
 mod live;
 mod value;
@@ -18,6 +19,7 @@ mod value;
 pub use check::normal_time_zone;
 use definition::OWN_PREFIX;
 pub use definition::{Context, Definition, Kind, REPORTED, SettingId, definitions, find};
+pub(crate) use image::SettingsImage;
 pub(crate) use list::joined;
 pub use live::{Keepalive, Live, NoticeLevel};
 pub(crate) use live::{notice_level, split_identifiers};
@@ -85,6 +87,8 @@ pub struct Settings {
     /// What the client was told last.
     told: BTreeMap<SettingId, String>,
     pictured: Option<Arc<HashMap<String, String>>>,
+    /// Counts changes of `base` and of the layer that stays.
+    lasting: u64,
 }
 
 impl Settings {
@@ -106,12 +110,14 @@ impl Settings {
                 Arc::make_mut(&mut self.base).custom.insert(name.to_lowercase(), value.to_owned());
             }
         }
+        self.lasting += 1;
         self.refresh(find(name));
         Ok(())
     }
 
     /// SET and `set_config`; `None` is DEFAULT.
     pub fn set(&mut self, name: &str, value: Option<&str>, local: bool, source: Source) -> Result<()> {
+        self.lasting += u64::from(!local);
         let Some(id) = find(name) else {
             check_custom_name(name)?;
             self.set_custom(&name.to_lowercase(), value, local);
@@ -172,6 +178,7 @@ impl Settings {
             session: Arc::new(Values { known: kept, custom: BTreeMap::new() }),
             local: Arc::default(),
         };
+        self.lasting += 1;
         touched.into_iter().for_each(|id| self.refresh(Some(id)));
         self.changed_custom();
     }
@@ -223,6 +230,7 @@ impl Settings {
     }
 
     fn refresh_differences(&mut self, old: &Layers) {
+        self.lasting += u64::from(!Arc::ptr_eq(&old.session, &self.layers.session));
         let same = Arc::ptr_eq(&old.session, &self.layers.session)
             && (Arc::ptr_eq(&old.local, &self.layers.local) || old.local == self.layers.local);
         if same {

@@ -3,8 +3,10 @@
 //! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
+//! - `cluster`: the other nodes.
 
 pub mod activity;
+mod cluster;
 pub(crate) mod counter;
 mod exports;
 pub mod hub;
@@ -14,6 +16,7 @@ mod prepared;
 mod sequence;
 mod xids;
 
+pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
 pub use activity::Phase;
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
 pub use hub::{SessionHandle, Sessions};
@@ -35,6 +38,7 @@ pub struct NodeView {
     pub xids: Arc<Xids>,
     pub exported: ExportedSnapshots,
     pub jobs: Arc<Jobs>,
+    pub cluster: Arc<dyn Cluster>,
 }
 
 impl std::fmt::Debug for NodeView {

@@ -1,7 +1,7 @@
 //! Commits whose waiters go away: each is dropped after one wake-up, after two, and so on, until one is done in time.
 //! What it changes on the disk it changes in memory all the same.
 
-use crate::support::start;
+use crate::support::{comes, start};
 use sql::Oid;
 use sql::catalog::store::{descriptor_key, insert};
 use sql::catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
@@ -12,7 +12,6 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 use storage::vfs::SimVfs;
 use txn::TxnOptions;
 
@@ -31,17 +30,6 @@ async fn drop_after<F: Future>(wakes: u32, future: F) -> Option<F::Output> {
         future.as_mut().poll(cx).map(Some)
     })
     .await
-}
-
-/// Waits for what happens by itself, a few milliseconds later.
-async fn comes(what: &str, mut is_there: impl FnMut() -> bool) {
-    for _ in 0..1000 {
-        if is_there() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-    panic!("{what} has not reached memory");
 }
 
 #[tokio::test]

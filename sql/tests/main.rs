@@ -1,10 +1,13 @@
 //! Tests of the crate from outside, one program: it is linked once.
 
 mod bind_golden;
+mod cluster_views;
 mod copy;
 mod dropped_commits;
 mod full_disk;
 mod layers;
+mod moving;
 mod printer;
 mod reference;
 mod support;
+mod terms;

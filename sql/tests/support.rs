@@ -1,24 +1,186 @@
-//! A node in memory, with its log on a simulated disk.
+//! A node in memory, with its log on a simulated disk, and clients of it without a wire.
 
+use cluster::RangeHandler;
+use sql::exec::access::RowSink;
+use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
+use sql::session::{Formats, Portal, Session, SessionStart, Step, run};
+use sql::shared::hub::{self, Places, Rank};
+use sql::shared::{Alone, Cluster, Sessions};
+use sql::types::Datum;
+use sql::{Oid, Result};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
 use txn::{Limits, Participant, TxnDb};
 
+/// What clients say that they come from.
+pub(crate) const CLIENT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 1));
+
 pub(crate) async fn start(disk: SimVfs) -> Arc<SqlNode> {
     let limits = Limits::default();
     let participant = Participant::new(&limits);
+    let db = TxnDb::new(store(disk, participant.clone()), participant, limits).unwrap();
+    sql::start(db, options(Arc::new(Alone))).await.unwrap()
+}
+
+pub(crate) fn store(disk: SimVfs, handler: Arc<impl RangeHandler>) -> Arc<cluster::Node> {
     let small = LogOptions { segment_bytes: 1 << 20, ..LogOptions::default() };
     let log = RaftLog::open(Arc::new(disk), Path::new("/log"), small).unwrap();
     let engine = Arc::new(AnyEngine::from(MemEngine::new()));
     let env = Arc::new(cluster::SystemEnv::default());
-    let options = cluster::NodeOptions::default();
-    let cluster = cluster::Node::start(options, engine, log, participant.clone(), env).unwrap();
-    let db = TxnDb::new(cluster, participant, limits).unwrap();
-    let options = SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()) };
-    sql::start(db, options).await.unwrap()
+    cluster::Node::start(cluster::NodeOptions::default(), engine, log, handler, env).unwrap()
+}
+
+pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
+    SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()), cluster }
+}
+
+pub(crate) fn sessions() -> Arc<Sessions> {
+    Sessions::new(Places { all: 100, reserved: 0 }, vec![])
+}
+
+/// Waits for what happens by itself.
+pub(crate) async fn comes(what: &str, mut is_there: impl FnMut() -> bool) {
+    for _ in 0..6000 {
+        if is_there() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    panic!("in vain: {what}");
+}
+
+/// Drives a session as the server does.
+pub(crate) struct Client(pub(crate) Session);
+
+impl Client {
+    pub(crate) fn new(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, role: &str) -> Client {
+        Client::with(node, sessions, role, &[])
+    }
+
+    /// With settings in its startup packet.
+    pub(crate) fn with(
+        node: &Arc<SqlNode>,
+        sessions: &Arc<Sessions>,
+        role: &str,
+        settings: &[(String, String)],
+    ) -> Client {
+        let login = run::login(node, "postgres", role).unwrap().checked("postgres", role).unwrap();
+        let mut session = Session::new(SessionStart {
+            node: node.clone(),
+            entry: sessions.enter(Some(hub::Client { address: CLIENT, rank: Rank::Other })).unwrap(),
+            database: login.database,
+            database_name: "postgres".into(),
+            role: login.role,
+            role_name: role.into(),
+            superuser: login.superuser,
+        });
+        session.apply_startup(&login.settings, settings).unwrap();
+        Client(session)
+    }
+
+    /// The rows of a query string's last statement, a line each.
+    pub(crate) async fn rows(&mut self, text: &str) -> String {
+        self.query(text).await.unwrap_or_else(|error| panic!("{text}: {error:?}"))
+    }
+
+    /// The SQLSTATE of a query string that fails.
+    pub(crate) async fn error(&mut self, text: &str) -> &'static str {
+        self.query(text).await.expect_err(text).code().code()
+    }
+
+    pub(crate) async fn query(&mut self, text: &str) -> Result<String> {
+        self.0.begin_command();
+        let answer = async {
+            let mut rows = String::new();
+            for statement in self.0.batch(text)? {
+                let mut portal = self.0.open(statement)?;
+                rows = self.fetch(&mut portal, None).await?.0;
+            }
+            Ok(rows)
+        };
+        let answer = answer.await;
+        self.sync(answer).await
+    }
+
+    /// Parse and Sync.
+    pub(crate) async fn parse(&mut self, name: &str, text: &str) {
+        let parsed = self.0.parse(name, text, vec![]);
+        self.sync(parsed).await.unwrap();
+    }
+
+    /// Bind with parameters as text.
+    pub(crate) fn bind(&mut self, name: &str, params: &[&str]) -> Result<Portal> {
+        let prepared = self.0.statement(name)?;
+        let info = self.0.info()?;
+        let values = prepared.params.iter().zip(params).map(|(ty, text)| run::input(*ty, text, &info));
+        let values = values.collect::<Result<_>>()?;
+        self.0.bind("", prepared, values, Formats::default())?;
+        self.0.begin_execute("")
+    }
+
+    /// Bind, Execute and Sync.
+    pub(crate) async fn execute(&mut self, name: &str, params: &[&str]) -> Result<String> {
+        let answer = match self.bind(name, params) {
+            Ok(mut portal) => self.fetch(&mut portal, None).await.map(|(rows, _)| rows),
+            Err(error) => Err(error),
+        };
+        self.sync(answer).await
+    }
+
+    /// Execute: its rows, and how it ends.
+    pub(crate) async fn fetch(&mut self, portal: &mut Portal, most: Option<u64>) -> Result<(String, Step)> {
+        let types = portal.columns.iter().flat_map(|all| all.iter().map(|column| column.ty.oid)).collect();
+        let mut sink = Lines { info: self.0.info()?, types, lines: vec![] };
+        let mut step = self.0.run_now(portal, most, &mut sink).unwrap_or(Ok(Step::Paused))?;
+        while let Step::Paused = step {
+            step = self.0.run(portal, most.map(|most| most - sink.lines.len() as u64), &mut sink).await?;
+        }
+        Ok((sink.lines.join("\n"), step))
+    }
+
+    pub(crate) async fn sync<T>(&mut self, answer: Result<T>) -> Result<T> {
+        let answer = match answer {
+            Ok(answer) => self.0.sync().await.map(|()| answer),
+            failed => failed,
+        };
+        if answer.is_err() {
+            self.0.fail();
+        }
+        self.0.idle();
+        answer
+    }
+}
+
+/// Rows as text, with bars between their values.
+struct Lines {
+    info: Arc<SessionInfo>,
+    types: Vec<Oid>,
+    lines: Vec<String>,
+}
+
+impl RowSink for Lines {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        let text = |(ty, value): (&Oid, &Datum)| {
+            let mut out = vec![];
+            match value {
+                Datum::Null => out.extend(b"NULL"),
+                value => run::output(*ty, value, &self.info, &mut out),
+            }
+            String::from_utf8(out).unwrap()
+        };
+        let values: Vec<String> = self.types.iter().zip(row).map(text).collect();
+        self.lines.push(values.join("|"));
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.lines.len() % 100 == 99
+    }
 }

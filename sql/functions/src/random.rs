@@ -19,6 +19,10 @@ impl Random {
         *self.0.lock() = Some([next(), next()]);
     }
 
+    pub fn is_seeded(&self) -> bool {
+        self.0.lock().is_some()
+    }
+
     /// The next number, from 0 up to 1.
     pub fn next(&self) -> f64 {
         match &mut *self.0.lock() {

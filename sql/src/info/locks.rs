@@ -145,6 +145,11 @@ impl SessionLocks {
         }
     }
 
+    /// Whether any advisory lock is held.
+    pub fn holds_any(&self) -> bool {
+        self.mark() > 0
+    }
+
     /// Whether advisory locks are held for the transaction.
     pub fn has_transaction_locks(&self) -> bool {
         self.session.as_ref().is_some_and(LockSession::has_transaction_locks)

@@ -19,18 +19,36 @@ const TURNS: u32 = 20;
 const SHORTEST: Duration = Duration::from_millis(50);
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// Collects until the node is gone.
+/// Collects until the node stops.
 pub(super) fn start(node: &Arc<SqlNode>) {
     let began = Instant::now();
     let pause = (node.db.gc_ttl() / TURNS).clamp(SHORTEST, LONGEST);
     // Apart, because rewriting a table takes long and the safe point must go on.
-    tokio::spawn(every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
-        node.db.advance_gc(began.elapsed()).await.map(drop).map_err(txn_error)
-    }));
-    tokio::spawn(every(pause, Arc::downgrade(node), async |node: Arc<SqlNode>| {
-        erase_abandoned(&node).await?;
-        node.db.collect_garbage().await.map_err(txn_error)
-    }));
+    spawn(
+        node,
+        every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
+            node.db.advance_gc(began.elapsed()).await.map(drop).map_err(txn_error)
+        }),
+    );
+    spawn(
+        node,
+        every(pause, Arc::downgrade(node), async |node: Arc<SqlNode>| {
+            erase_abandoned(&node).await?;
+            node.db.collect_garbage().await.map_err(txn_error)
+        }),
+    );
+}
+
+/// A turn that is broken off is as one that a crash has ended.
+fn spawn(node: &SqlNode, turns: impl Future<Output = ()> + Send + 'static) {
+    let stops = node.stops();
+    tokio::spawn(async move {
+        tokio::select! {
+            biased;
+            () = stops => {}
+            () = turns => {}
+        }
+    });
 }
 
 async fn every(pause: Duration, node: Weak<SqlNode>, turn: impl AsyncFn(Arc<SqlNode>) -> Result<()>) {

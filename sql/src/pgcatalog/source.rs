@@ -2,9 +2,9 @@
 
 use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
-    CatalogCx, activity, aggregate, attribute, cast, collation, column_statistics, comment, constraint,
-    database, depend, extension, index, jobs, locks, partition, policy, relation, role, routine, sequence,
-    settings, statistics, trigger, types, views,
+    CatalogCx, activity, aggregate, attribute, cast, cluster, collation, column_statistics, comment,
+    constraint, database, depend, extension, index, jobs, locks, partition, policy, relation, role, routine,
+    sequence, settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -75,6 +75,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_locks", Source::Computed(locks::rows)),
     ("pg_matviews", Source::Computed(views::materialized)),
     ("pg_namespace", Source::Computed(database::namespaces)),
+    ("pg_nodes", Source::Shared(cluster::nodes)),
     ("pg_opclass", Source::Builtin),
     ("pg_operator", Source::Builtin),
     ("pg_opfamily", Source::Builtin),
@@ -90,6 +91,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_publication_rel", Source::Empty),
     ("pg_publication_tables", Source::Empty),
     ("pg_range", Source::Computed(types::ranges)),
+    ("pg_ranges", Source::Shared(cluster::ranges)),
     ("pg_replication_origin", Source::Empty),
     ("pg_replication_origin_status", Source::Empty),
     ("pg_replication_slots", Source::Empty),
@@ -125,7 +127,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_stat_progress_create_index", Source::Shared(jobs::progress)),
     ("pg_stat_progress_vacuum", Source::Empty),
     ("pg_stat_recovery_prefetch", Source::Empty),
-    ("pg_stat_replication", Source::Empty),
+    ("pg_stat_replication", Source::Shared(cluster::replication)),
     ("pg_stat_replication_slots", Source::Empty),
     ("pg_stat_ssl", Source::Shared(activity::ssl)),
     ("pg_stat_subscription", Source::Empty),

@@ -97,7 +97,10 @@ impl Session {
             return false;
         }
         if prepared.plan.is_none() && prepared.copy.is_none() {
-            return true;
+            return prepared
+                .statement
+                .as_ref()
+                .is_none_or(|statement| matches!(statement.body, Body::Session(_)));
         }
         if self.ensure_handle().and_then(|()| self.refresh_names()).is_err() {
             return false;

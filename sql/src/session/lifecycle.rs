@@ -69,6 +69,8 @@ pub struct Session {
     pub(super) statement_start: i64,
     /// The version of the settings whose application_name others see.
     named_under: u64,
+    /// Whether it had temporary objects at that publication of the catalog.
+    pub(super) temporary: (u64, bool),
 }
 
 impl Session {
@@ -133,6 +135,7 @@ impl Session {
             info_key: (u64::MAX, storage::Ts::default(), 0),
             statement_start: 0,
             named_under: u64::MAX,
+            temporary: (u64::MAX, false),
         }
     }
 

@@ -254,6 +254,10 @@ impl Portals {
         }
     }
 
+    pub(super) fn has_named(&self) -> bool {
+        !self.named.is_empty()
+    }
+
     pub fn has_holding(&self) -> bool {
         self.named.values().any(|portal| portal.hold)
     }

@@ -9,13 +9,14 @@ use crate::catalog::CatalogSnapshot;
 use crate::error::Notice;
 use crate::info::role::{NONE, may_authorize, may_become};
 use crate::privilege::member;
-use crate::settings::{Source, find};
+use crate::settings::{Settings, Source, find};
 use crate::{Oid, Result, SqlError, SqlState};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The role that the client logged in as, and those that its settings have named since.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Roles {
     authenticated: Oid,
     named: BTreeMap<String, Oid>,
@@ -24,6 +25,35 @@ pub(super) struct Roles {
 impl Roles {
     pub(super) fn new(authenticated: Oid, name: &str) -> Roles {
         Roles { authenticated, named: BTreeMap::from([(name.to_owned(), authenticated)]) }
+    }
+
+    pub(super) fn authenticated(&self) -> Oid {
+        self.authenticated
+    }
+
+    /// Without the names that no setting has any more.
+    pub(super) fn in_use(&self, settings: &Settings) -> Roles {
+        let names = ["session_authorization", "role"].map(|setting| settings.first_and_present(setting));
+        let mut roles = self.clone();
+        roles.named.retain(|name, _| names.as_flattened().contains(&name.as_str()));
+        roles
+    }
+
+    /// 42501 unless the session could set the roles now that it acts as, and those that RESET gives it.
+    pub(super) fn check(&self, settings: &Settings, catalog: &CatalogSnapshot) -> Result<()> {
+        let present_name = |set: &str| {
+            let gone =
+                || SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("role \"{set}\" does not exist"));
+            catalog.role_by_oid(self.of(set)).map(|role| role.name.as_str()).ok_or_else(gone)
+        };
+        let sessions = settings.first_and_present("session_authorization");
+        for (session, role) in sessions.into_iter().zip(settings.first_and_present("role")) {
+            let session = may_authorize(catalog, self.authenticated, present_name(session)?)?;
+            if role != NONE {
+                may_become(catalog, session, present_name(role)?)?;
+            }
+        }
+        Ok(())
     }
 
     /// The role that a setting names; every one was looked up before it was set.

@@ -19,7 +19,7 @@ const MAX_STATEMENTS: usize = 100_000;
 pub struct Prepared {
     /// `None`: an empty query string.
     pub statement: Option<Statement>,
-    /// `None` for what the session answers itself.
+    /// `None` for what the session answers itself, and until the first use after the session has moved.
     pub plan: Option<Arc<Plan>>,
     /// A COPY's plan.
     pub copy: Option<Arc<crate::copy::CopyPlan>>,
@@ -60,6 +60,8 @@ pub struct Statements {
     named: FxHashMap<Box<str>, Arc<Prepared>>,
     /// What others see of the named ones.
     shown: Arc<Kept>,
+    /// Counts the names that were given and taken away.
+    version: u64,
 }
 
 impl Statements {
@@ -96,7 +98,8 @@ impl Statements {
             self.unnamed = Some(prepared);
         } else {
             self.shown.put_statement(name, prepared.shown(now));
-            self.named.insert(name.into(), prepared);
+            // A plan that is made again is the same statement.
+            self.version += u64::from(self.named.insert(name.into(), prepared).is_none());
         }
     }
 
@@ -110,12 +113,19 @@ impl Statements {
             return self.unnamed.take().is_some();
         }
         self.shown.remove_statement(name);
-        self.named.remove(name).is_some()
+        let was_there = self.named.remove(name).is_some();
+        self.version += u64::from(was_there);
+        was_there
     }
 
     pub fn remove_named(&mut self) {
         self.shown.remove_statements();
         self.named.clear();
+        self.version += 1;
+    }
+
+    pub(super) fn version(&self) -> u64 {
+        self.version
     }
 
     /// DISCARD PLANS: statements stay, their plans are made again.

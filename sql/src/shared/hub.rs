@@ -4,9 +4,9 @@
 
 use super::activity::{Activity, State};
 use super::notification::Notification;
-use crate::Oid;
 use crate::cancel::{CancelReason, CancelToken};
 use crate::types::now;
+use crate::{Oid, SqlError, SqlState};
 use futures::task::AtomicWaker;
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
@@ -34,6 +34,8 @@ pub struct SessionHandle {
     push: AtomicBool,
     terminated: AtomicBool,
     has_mail: AtomicBool,
+    /// Changed under the lock of `Sessions::table`.
+    is_listening: AtomicBool,
     inbox: Mutex<VecDeque<Notification>>,
     /// What the session does; its own lock, held for a copy at most.
     pub(crate) activity: Mutex<Activity>,
@@ -50,6 +52,7 @@ impl SessionHandle {
             push: AtomicBool::new(false),
             terminated: AtomicBool::new(false),
             has_mail: AtomicBool::new(false),
+            is_listening: AtomicBool::new(false),
             inbox: Mutex::default(),
             activity: Mutex::new(Activity::begin(client)),
         }
@@ -113,6 +116,11 @@ impl SessionHandle {
         .await;
     }
 
+    /// Whether it listens to any channel.
+    pub(crate) fn is_listening(&self) -> bool {
+        self.is_listening.load(Ordering::Acquire)
+    }
+
     /// Whether notifications wait.
     pub fn has_mail(&self) -> bool {
         self.has_mail.load(Ordering::Acquire)
@@ -135,10 +143,7 @@ impl SessionHandle {
 
     /// Runs `future` until it ends or the session is interrupted. Costs one atomic load while the
     /// future never waits.
-    pub async fn or_interrupt<F: Future>(
-        &self,
-        mut future: Pin<&mut F>,
-    ) -> Result<F::Output, crate::SqlError> {
+    pub async fn or_interrupt<F: Future>(&self, mut future: Pin<&mut F>) -> Result<F::Output, SqlError> {
         std::future::poll_fn(|cx| {
             if let Poll::Ready(output) = future.as_mut().poll(cx) {
                 return Poll::Ready(Ok(output));
@@ -229,6 +234,23 @@ pub enum Refused {
     ShuttingDown,
 }
 
+impl From<Refused> for SqlError {
+    fn from(refused: Refused) -> SqlError {
+        match refused {
+            Refused::TooMany => {
+                SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already")
+            }
+            Refused::Reserved => SqlError::new(
+                SqlState::TOO_MANY_CONNECTIONS,
+                "remaining connection slots are reserved for non-replication superuser connections",
+            ),
+            Refused::ShuttingDown => {
+                SqlError::new(SqlState::CANNOT_CONNECT_NOW, "the database system is shutting down")
+            }
+        }
+    }
+}
+
 impl Sessions {
     pub fn new(places: Places, configured: Configured) -> Arc<Sessions> {
         Arc::new(Sessions {
@@ -243,6 +265,36 @@ impl Sessions {
     /// Enters a new session; the guard takes it out again. The server's own sessions have no client, and do not count.
     pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Refused> {
         let mut table = self.table.write();
+        let pid = loop {
+            let pid = self.next_pid.fetch_add(1, Ordering::Relaxed) & i32::MAX;
+            if pid != 0 && !table.by_pid.contains_key(&pid) {
+                break pid;
+            }
+        };
+        self.admit(&mut table, client, pid, rand::random())
+    }
+
+    /// Enters a session that comes from elsewhere; 55006 while its process id is in use.
+    pub(crate) fn enter_again(
+        self: &Arc<Sessions>,
+        client: Client,
+        pid: i32,
+        secret: [u8; 4],
+    ) -> Result<SessionEntry, SqlError> {
+        let mut table = self.table.write();
+        if table.by_pid.contains_key(&pid) {
+            return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("process ID {pid} is in use")));
+        }
+        Ok(self.admit(&mut table, Some(client), pid, secret)?)
+    }
+
+    fn admit(
+        self: &Arc<Sessions>,
+        table: &mut Table,
+        client: Option<Client>,
+        pid: i32,
+        secret: [u8; 4],
+    ) -> Result<SessionEntry, Refused> {
         if table.closing {
             return Err(Refused::ShuttingDown);
         }
@@ -256,15 +308,14 @@ impl Sessions {
             }
             table.clients += 1;
         }
-        let pid = loop {
-            let pid = self.next_pid.fetch_add(1, Ordering::Relaxed) & i32::MAX;
-            if pid != 0 && !table.by_pid.contains_key(&pid) {
-                break pid;
-            }
-        };
-        let handle = Arc::new(SessionHandle::new(pid, rand::random(), client.map(|client| client.address)));
+        let handle = Arc::new(SessionHandle::new(pid, secret, client.map(|client| client.address)));
         table.by_pid.insert(pid, handle.clone());
         Ok(SessionEntry { sessions: self.clone(), handle, is_client: client.is_some() })
+    }
+
+    /// New sessions count their process ids from here: away from those of sessions that may still come from elsewhere.
+    pub fn begin_pids_at(&self, first: i32) {
+        self.next_pid.store(first, Ordering::Relaxed);
     }
 
     /// What new sessions show of the node's configuration.
@@ -316,18 +367,13 @@ impl Sessions {
     }
 
     /// 53300 when a role has as many sessions as it may.
-    pub fn check_limit(
-        &self,
-        role: crate::Oid,
-        name: &str,
-        limit: Option<usize>,
-    ) -> Result<(), crate::SqlError> {
+    pub fn check_limit(&self, role: crate::Oid, name: &str, limit: Option<usize>) -> Result<(), SqlError> {
         let Some(limit) = limit else { return Ok(()) };
         if self.activity().iter().filter(|(_, a)| a.role == role).count() < limit {
             return Ok(());
         }
         let message = format!("too many connections for role \"{name}\"");
-        Err(crate::SqlError::new(crate::SqlState::TOO_MANY_CONNECTIONS, message))
+        Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message))
     }
 
     /// How many other sessions are in a database. The server's own count while they work.
@@ -373,6 +419,7 @@ impl Sessions {
         if !listeners.iter().any(|other| Arc::ptr_eq(other, handle)) {
             listeners.push(handle.clone());
         }
+        handle.is_listening.store(true, Ordering::Release);
     }
 
     /// The channels that a session listens to.
@@ -386,12 +433,16 @@ impl Sessions {
 
     /// Stops listening to one channel, or to all.
     pub(crate) fn unlisten(&self, channel: Option<&str>, handle: &Arc<SessionHandle>) {
-        self.table.write().listeners.retain(|(_, name), listeners| {
+        let mut table = self.table.write();
+        table.listeners.retain(|(_, name), listeners| {
             if channel.is_none_or(|channel| channel == &**name) {
                 listeners.retain(|other| !Arc::ptr_eq(other, handle));
             }
             !listeners.is_empty()
         });
+        let goes_on =
+            channel.is_some() && table.listeners.values().flatten().any(|other| Arc::ptr_eq(other, handle));
+        handle.is_listening.store(goes_on, Ordering::Release);
     }
 }
 

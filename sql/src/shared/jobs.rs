@@ -198,12 +198,17 @@ impl Jobs {
     }
 
     /// Ends the work of all jobs; they go on when the node starts again.
-    pub async fn stop(&self) {
+    pub(crate) fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
         for job in self.list() {
             job.order.send_replace(Order::Stop);
         }
         self.bell.notify_one();
+    }
+
+    /// Waits until nobody drives a job any more.
+    pub(crate) async fn stopped(&self) {
+        self.close();
         drop(self.driving.write().await);
     }
 }

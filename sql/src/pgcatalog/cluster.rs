@@ -1,0 +1,97 @@
+//! `pg_nodes` and `pg_ranges`, which PostgreSQL does not have, and `pg_stat_replication`.
+
+use super::CatalogCx;
+use crate::catalog::VirtualTable;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{flag, name, named, optional};
+use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
+use crate::shared::{NodeRole, NodeRow, RangeRow};
+use crate::types::{self, Datum, TypeRef};
+use crate::{Oid, Result};
+use std::net::IpAddr;
+
+fn all_nodes(cx: &CatalogCx<'_>) -> Vec<NodeRow> {
+    cx.session.node.as_ref().map_or_else(Vec::new, |node| node.cluster.nodes())
+}
+
+fn reads_all(cx: &CatalogCx<'_>) -> bool {
+    has_rights_of(cx.catalog, cx.session.role, READ_ALL_STATS)
+}
+
+fn number(value: u64) -> Datum {
+    Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+pub(super) fn nodes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let row = |node: &NodeRow| {
+        let known = [
+            ("id", number(node.id)),
+            ("address", optional(node.address.as_deref())),
+            ("sql_address", optional(node.sql_address.as_deref())),
+            ("locality", name(&node.locality)),
+            ("state", name(&node.state)),
+            ("role", name(node.role.name())),
+            ("live", flag(node.live)),
+            ("lag", node.lag.map_or(Datum::Null, number)),
+            ("version", optional(node.version.as_deref())),
+            ("clock_offset_ms", node.clock_offset_ms.map_or(Datum::Null, Datum::Int8)),
+        ];
+        named(view, &known)
+    };
+    Ok(all_nodes(cx).iter().map(row).collect())
+}
+
+/// A key at which a range was split holds values of somebody's row.
+pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let seen = reads_all(cx);
+    let key = |key: &[u8]| match seen && !key.is_empty() {
+        true => Datum::Bytes(key.to_vec().into()),
+        false => Datum::Null,
+    };
+    let ids = |ids: &[u64]| Datum::array(Oid::INT8, ids.iter().copied().map(number).collect());
+    let row = |range: &RangeRow| {
+        let known = [
+            ("id", number(range.id)),
+            ("start_key", key(&range.start_key)),
+            ("end_key", key(&range.end_key)),
+            ("leader", range.leader.map_or(Datum::Null, number)),
+            ("voters", ids(&range.voters)),
+            ("learners", ids(&range.learners)),
+            ("applied_index", number(range.applied_index)),
+            ("bytes", range.bytes.map_or(Datum::Null, number)),
+        ];
+        named(view, &known)
+    };
+    let ranges = cx.session.node.as_ref().map_or_else(Vec::new, |node| node.cluster.ranges());
+    Ok(ranges.iter().map(row).collect())
+}
+
+/// The followers that live, as PostgreSQL shows the standbys that are connected. There is no one log to give positions in.
+pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let row = |node: &NodeRow| {
+        let mut known = vec![("application_name", name(format!("node {}", node.id)))];
+        if reads_all(cx) {
+            let votes = node.role == NodeRole::Voter;
+            known.extend([
+                ("state", name("streaming")),
+                ("sync_priority", Datum::Int4(i32::from(votes))),
+                ("sync_state", name(if votes { "quorum" } else { "async" })),
+            ]);
+            known.extend(client(cx, node).into_iter().flatten());
+        }
+        named(view, &known)
+    };
+    let follows = |node: &&NodeRow| node.live && matches!(node.role, NodeRole::Voter | NodeRole::Learner);
+    Ok(all_nodes(cx).iter().filter(follows).map(row).collect())
+}
+
+/// The columns of a node's address.
+fn client(cx: &CatalogCx<'_>, node: &NodeRow) -> Option<[(&'static str, Datum); 2]> {
+    let (host, port) = node.address.as_ref()?.rsplit_once(':')?;
+    let host = host.trim_matches(['[', ']']);
+    let host = match host.parse::<IpAddr>() {
+        Ok(_) => ("client_addr", types::input(TypeRef::of(Oid::INET), host, &cx.session.format).ok()?),
+        Err(_) => ("client_hostname", name(host)),
+    };
+    Some([host, ("client_port", Datum::Int4(port.parse().ok()?))])
+}

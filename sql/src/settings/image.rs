@@ -1,0 +1,67 @@
+//! A session's settings as names and canonical values, for another node.
+
+use super::{Context, Settings, Source, Values, find};
+use crate::Result;
+use serde::{Deserialize, Serialize};
+
+/// Names with their values.
+pub(crate) type Named = Vec<(String, String)>;
+
+/// What outlasts a transaction, without what the node's configuration decides.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SettingsImage {
+    /// What RESET goes back to.
+    base: Named,
+    session: Named,
+}
+
+impl Values {
+    fn named(&self) -> impl Iterator<Item = (String, String)> {
+        let known = self.known.iter().map(|(id, value)| (id.definition().name.to_owned(), value.clone()));
+        known.chain(self.custom.iter().map(|(name, value)| (name.clone(), value.clone())))
+    }
+}
+
+/// Whether a setting tells of the node, not of the session.
+fn is_of_node(name: &str) -> bool {
+    let context = find(name).map(|id| id.definition().context);
+    name != "is_superuser"
+        && matches!(context, Some(Context::Internal | Context::Postmaster | Context::Sighup))
+}
+
+impl SettingsImage {
+    pub(crate) fn bytes(&self) -> usize {
+        self.base.iter().chain(&self.session).map(|(name, value)| name.len() + value.len()).sum()
+    }
+}
+
+impl Settings {
+    pub(crate) fn image(&self) -> SettingsImage {
+        SettingsImage {
+            base: self.base.named().filter(|(name, _)| !is_of_node(name)).collect(),
+            session: self.layers.session.named().collect(),
+        }
+    }
+
+    /// The value that RESET gives, and the one in force.
+    pub(crate) fn first_and_present(&self, name: &str) -> [&str; 2] {
+        find(name).map_or([""; 2], |id| [self.base_value(id), self.value(id)])
+    }
+
+    /// Counts the changes of what `image` shows.
+    pub(crate) fn lasting_version(&self) -> u64 {
+        self.lasting
+    }
+
+    /// Takes over an image whose client knows the values already. Whoever set them was allowed to.
+    pub(crate) fn resume(&mut self, image: &SettingsImage) -> Result<()> {
+        for (name, value) in &image.base {
+            self.set_base(name, value, Source::Server)?;
+        }
+        for (name, value) in &image.session {
+            self.set(name, Some(value), false, Source::Server)?;
+        }
+        self.all_reports();
+        Ok(())
+    }
+}

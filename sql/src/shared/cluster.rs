@@ -1,0 +1,102 @@
+//! What SQL knows of the cluster that it runs in. The server implements it.
+
+use futures::future::BoxFuture;
+use std::fmt::Debug;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+/// Bytes to and from another node.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+pub trait Cluster: Send + Sync {
+    /// Every member, this node included.
+    fn nodes(&self) -> Vec<NodeRow>;
+    fn ranges(&self) -> Vec<RangeRow>;
+    /// A new authenticated stream to a follower that lives and has caught up, with its id. The other end goes to
+    /// `follower::Reader::serve`. `None`: there is no such follower.
+    fn follower(&self) -> BoxFuture<'static, Option<(u64, Box<dyn Stream>)>>;
+    /// Whether `follower` has a chance. Asked for every statement that could go there.
+    fn has_follower(&self) -> bool;
+}
+
+impl Debug for dyn Cluster {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Cluster")
+    }
+}
+
+/// A row of `pg_nodes`. `None`: not known.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NodeRow {
+    pub id: u64,
+    /// Where other nodes reach it, `host:port`.
+    pub address: Option<String>,
+    pub sql_address: Option<String>,
+    pub locality: String,
+    /// `active`, `draining`, `decommissioning` or `removed`.
+    pub state: String,
+    pub role: NodeRole,
+    pub live: bool,
+    /// Entries of the logs that it does not have yet.
+    pub lag: Option<u64>,
+    pub version: Option<String>,
+    /// How far its clock is ahead of the leader's.
+    pub clock_offset_ms: Option<i64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeRole {
+    Leader,
+    Voter,
+    Learner,
+    /// It holds no replica.
+    None,
+}
+
+impl NodeRole {
+    pub fn name(self) -> &'static str {
+        match self {
+            NodeRole::Leader => "leader",
+            NodeRole::Voter => "voter",
+            NodeRole::Learner => "learner",
+            NodeRole::None => "none",
+        }
+    }
+}
+
+/// A row of `pg_ranges`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RangeRow {
+    pub id: u64,
+    pub start_key: Vec<u8>,
+    /// Behind its last key; empty: it has no end.
+    pub end_key: Vec<u8>,
+    pub leader: Option<u64>,
+    pub voters: Vec<u64>,
+    pub learners: Vec<u64>,
+    pub applied_index: u64,
+    /// An estimate, old versions included.
+    pub bytes: Option<u64>,
+}
+
+/// SQL over a store that tells of no cluster.
+pub struct Alone;
+
+impl Cluster for Alone {
+    fn nodes(&self) -> Vec<NodeRow> {
+        Vec::new()
+    }
+
+    fn ranges(&self) -> Vec<RangeRow> {
+        Vec::new()
+    }
+
+    fn follower(&self) -> BoxFuture<'static, Option<(u64, Box<dyn Stream>)>> {
+        Box::pin(async { None })
+    }
+
+    fn has_follower(&self) -> bool {
+        false
+    }
+}

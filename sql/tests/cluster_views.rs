@@ -1,0 +1,80 @@
+//! `pg_nodes`, `pg_ranges` and `pg_stat_replication` over a cluster that is made up.
+
+use crate::support::{Client, options, sessions, store};
+use futures::future::BoxFuture;
+use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Stream};
+use std::sync::Arc;
+use storage::vfs::SimVfs;
+use txn::{Limits, Participant, TxnDb};
+
+struct Four;
+
+impl Cluster for Four {
+    fn nodes(&self) -> Vec<NodeRow> {
+        let node = |id, address: &str, role, live: bool| NodeRow {
+            id,
+            address: Some(address.into()),
+            sql_address: None,
+            locality: "zone=a".into(),
+            state: "active".into(),
+            role,
+            live,
+            lag: live.then_some(id),
+            version: Some("0.1.0".into()),
+            clock_offset_ms: Some(-2),
+        };
+        vec![
+            node(1, "127.0.0.1:1", NodeRole::Leader, true),
+            node(2, "[::1]:2", NodeRole::Voter, true),
+            node(3, "127.0.0.1:3", NodeRole::Voter, false),
+            node(4, "localhost:4", NodeRole::Learner, true),
+        ]
+    }
+
+    fn ranges(&self) -> Vec<RangeRow> {
+        vec![RangeRow {
+            id: 2,
+            start_key: vec![3, 255],
+            end_key: vec![],
+            leader: Some(1),
+            voters: vec![1, 2, 3],
+            learners: vec![],
+            applied_index: 17,
+            bytes: Some(4096),
+        }]
+    }
+
+    fn follower(&self) -> BoxFuture<'static, Option<(u64, Box<dyn Stream>)>> {
+        Box::pin(async { None })
+    }
+
+    fn has_follower(&self) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() {
+    let participant = Participant::new(&Limits::default());
+    let db = TxnDb::new(store(SimVfs::new(1), participant.clone()), participant, Limits::default()).unwrap();
+    let node = sql::start(db, options(Arc::new(Four))).await.unwrap();
+    let mut client = Client::new(&node, &sessions(), "postgres");
+    client.rows("CREATE ROLE ann; CREATE ROLE watcher IN ROLE pg_read_all_stats; SET ROLE watcher").await;
+    let standbys = "SELECT application_name, client_addr, client_hostname, client_port, state, sync_state
+                    FROM pg_stat_replication";
+    assert_eq!(
+        client.rows(standbys).await,
+        "node 2|::1|NULL|2|streaming|quorum\nnode 4|NULL|localhost|4|streaming|async"
+    );
+    assert_eq!(client.rows("TABLE pg_ranges").await, r"2|\x03ff|NULL|1|{1,2,3}|{}|17|4096");
+    client.rows("SET ROLE ann").await;
+    assert_eq!(
+        client.rows(standbys).await,
+        "node 2|NULL|NULL|NULL|NULL|NULL\nnode 4|NULL|NULL|NULL|NULL|NULL"
+    );
+    assert_eq!(client.rows("TABLE pg_ranges").await, "2|NULL|NULL|1|{1,2,3}|{}|17|4096");
+    assert_eq!(
+        client.rows("SELECT * FROM pg_nodes WHERE id IN (1, 3)").await,
+        "1|127.0.0.1:1|NULL|zone=a|active|leader|t|1|0.1.0|-2\n3|127.0.0.1:3|NULL|zone=a|active|voter|f|NULL|0.1.0|-2"
+    );
+}

@@ -1,0 +1,180 @@
+//! Sessions that go on elsewhere, by their images.
+
+use crate::support::{CLIENT, Client, sessions, start};
+use sql::Result;
+use sql::node::SqlNode;
+use sql::session::{Session, SessionImage};
+use std::sync::Arc;
+use storage::vfs::SimVfs;
+
+async fn world() -> (Arc<SqlNode>, Client) {
+    let node = start(SimVfs::new(1)).await;
+    let mut admin = Client::new(&node, &sessions(), "postgres");
+    admin.rows("CREATE ROLE ann LOGIN; CREATE ROLE staff; GRANT staff TO ann").await;
+    admin.rows("CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'one')").await;
+    admin.rows("CREATE SEQUENCE s; GRANT ALL ON t, s TO PUBLIC").await;
+    (node, admin)
+}
+
+/// Through the bytes that nodes send each other, into a list of sessions that has not seen it.
+fn moved(node: &Arc<SqlNode>, client: &mut Client) -> Result<Client> {
+    let image = client.0.image().expect("it holds nothing");
+    let sent: SessionImage = serde_json::from_slice(&serde_json::to_vec(&image).unwrap()).unwrap();
+    let mut session = Session::resume(node.clone(), &sessions(), CLIENT, &sent)?;
+    assert_eq!(session.image(), Some(image));
+    Ok(Client(session))
+}
+
+#[tokio::test]
+async fn settings_and_roles_go_along_and_reset_gives_the_same() {
+    let (node, mut admin) = world().await;
+    admin.rows("ALTER ROLE ann SET work_mem = '7MB'").await;
+    let mut ann = Client::with(&node, &sessions(), "ann", &[("TimeZone".into(), "Asia/Tokyo".into())]);
+    ann.rows("SET TimeZone = 'Europe/Paris'; SET app.user_id = 7; SET DateStyle = German; SET ROLE staff")
+        .await;
+    admin.rows("ALTER ROLE ann SET work_mem = '9MB'").await;
+    let mut there = moved(&node, &mut ann).unwrap();
+    assert_eq!((there.0.handle().pid, there.0.handle().secret), (ann.0.handle().pid, ann.0.handle().secret));
+    assert!(!there.0.settings().has_reports());
+    let ask =
+        "SELECT current_user, session_user, current_setting('work_mem'), timestamptz '2020-01-02 00:00Z'";
+    assert_eq!(there.rows(ask).await, "staff|ann|7MB|02.01.2020 01:00:00 CET");
+    assert_eq!(there.rows("SHOW app.user_id").await, "7");
+    there.rows("RESET ALL; RESET ROLE").await;
+    assert_eq!(there.rows(ask).await, "ann|ann|7MB|2020-01-02 09:00:00+09");
+}
+
+#[tokio::test]
+async fn a_superuser_who_acts_as_another_has_no_more_rights_afterwards() {
+    let (node, mut admin) = world().await;
+    admin.rows("SET SESSION AUTHORIZATION ann").await;
+    let mut there = moved(&node, &mut admin).unwrap();
+    assert_eq!(there.error("SET session_replication_role = replica").await, "42501");
+    assert_eq!(there.rows("RESET SESSION AUTHORIZATION; SHOW is_superuser").await, "on");
+}
+
+#[tokio::test]
+async fn prepared_statements_go_along_whatever_has_become_of_their_tables() {
+    let (node, mut admin) = world().await;
+    admin.rows("CREATE TABLE gone (a int); CREATE TABLE wider (a int)").await;
+    let statements = [
+        ("find", "SELECT v, t, ROW(k, v) FROM t WHERE k = $1"),
+        ("gone", "SELECT * FROM gone"),
+        ("wider", "SELECT * FROM wider"),
+        ("show", "SHOW TimeZone"),
+        ("empty", ""),
+    ];
+    for (name, text) in statements {
+        admin.parse(name, text).await;
+    }
+    admin
+        .rows("SELECT 'é'; PREPARE add (int) AS INSERT INTO t VALUES ($1, 'new') RETURNING k; SELECT 2")
+        .await;
+    admin.rows("DROP TABLE gone; ALTER TABLE wider ADD b int").await;
+    let mut there = moved(&node, &mut admin).unwrap();
+    assert_eq!(there.execute("find", &["1"]).await.unwrap(), "one|(1,one)|(1,one)");
+    assert_eq!(there.rows("EXECUTE add (2)").await, "2");
+    assert_eq!(there.execute("show", &[]).await.unwrap(), "UTC");
+    assert_eq!(there.execute("empty", &[]).await.unwrap(), "");
+    assert_eq!(there.execute("gone", &[]).await.unwrap_err().code().code(), "42P01");
+    assert_eq!(there.execute("wider", &[]).await.unwrap_err().code().code(), "0A000");
+    assert_eq!(there.rows("SELECT name FROM pg_prepared_statements WHERE from_sql").await, "add");
+}
+
+#[tokio::test]
+async fn what_is_left_out_is_an_error_afterwards() {
+    let (node, mut admin) = world().await;
+    admin.rows("SELECT nextval('s')").await;
+    admin.parse("", "SELECT 1").await;
+    let mut there = moved(&node, &mut admin).unwrap();
+    assert_eq!(there.execute("", &[]).await.unwrap_err().code().code(), "26000");
+    assert_eq!(there.error("SELECT currval('s')").await, "55000");
+    assert_eq!(there.error("SELECT lastval()").await, "55000");
+}
+
+#[tokio::test]
+async fn a_session_that_holds_something_has_no_image_until_it_lets_go() {
+    let (_node, mut admin) = world().await;
+    let version = admin.0.image_version();
+    for (take, let_go) in [
+        ("BEGIN", "COMMIT"),
+        ("CREATE TEMP TABLE mine (a int)", "DROP TABLE mine"),
+        ("SELECT pg_advisory_lock(1)", "SELECT pg_advisory_unlock(1)"),
+        ("LISTEN a; LISTEN b; UNLISTEN a", "UNLISTEN b"),
+        ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", "CLOSE c"),
+    ] {
+        admin.rows(take).await;
+        assert_eq!((admin.0.image(), admin.0.image_version()), (None, 0), "{take}");
+        admin.rows(let_go).await;
+        assert!(admin.0.image().is_some(), "{let_go}");
+        assert_eq!(admin.0.image_version(), version, "{let_go}");
+    }
+    admin.parse("long", &format!("SELECT '{}'", "x".repeat(300_000))).await;
+    assert_eq!(admin.0.image(), None);
+    admin.rows("DEALLOCATE long; SELECT setseed(0.5)").await;
+    assert_eq!(admin.0.image(), None);
+}
+
+#[tokio::test]
+async fn the_version_changes_with_the_image_and_not_with_daily_work() {
+    let (_node, mut admin) = world().await;
+    let mut seen = vec![admin.0.image_version()];
+    for change in [
+        "SET app.a = 1",
+        "SELECT set_config('app.a', '2', false)",
+        "SET ROLE staff",
+        "RESET ROLE",
+        "RESET ALL",
+        "PREPARE p AS SELECT * FROM t",
+        "DEALLOCATE p",
+        "PREPARE p AS SELECT k FROM t",
+    ] {
+        admin.rows(change).await;
+        assert!(!seen.contains(&admin.0.image_version()), "{change}");
+        seen.push(admin.0.image_version());
+    }
+    let before = (admin.0.image_version(), admin.0.image());
+    admin.parse("", "SELECT 1").await;
+    admin.rows("SELECT nextval('s'); CREATE TABLE other (a int)").await;
+    admin.rows("BEGIN; SET LOCAL ROLE staff; SET LOCAL app.a = 3; EXECUTE p; COMMIT").await;
+    assert_eq!(admin.error("SELECT 1 / 0").await, "22012");
+    assert_eq!((admin.0.image_version(), admin.0.image()), before);
+}
+
+#[tokio::test]
+async fn who_may_not_log_in_or_be_that_role_any_more_does_not_go_on() {
+    let (node, mut admin) = world().await;
+    let mut ann = Client::new(&node, &sessions(), "ann");
+    ann.rows("SET ROLE staff").await;
+    for (change, code, back) in [
+        ("ALTER ROLE ann NOLOGIN", "28000", "ALTER ROLE ann LOGIN"),
+        ("ALTER ROLE ann CONNECTION LIMIT 0", "53300", "ALTER ROLE ann CONNECTION LIMIT 1"),
+        ("REVOKE staff FROM ann", "42501", "GRANT staff TO ann"),
+        (
+            "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC",
+            "42501",
+            "GRANT CONNECT ON DATABASE postgres TO ann",
+        ),
+    ] {
+        admin.rows(change).await;
+        assert_eq!(moved(&node, &mut ann).err().map(|error| error.code().code()), Some(code), "{change}");
+        admin.rows(back).await;
+        assert!(moved(&node, &mut ann).is_ok(), "{back}");
+    }
+    admin.rows("DROP ROLE staff; CREATE ROLE staff; GRANT staff TO ann").await;
+    assert_eq!(moved(&node, &mut ann).err().map(|error| error.code().code()), Some("42501"));
+    admin.rows("REVOKE ALL ON DATABASE postgres FROM ann; DROP ROLE ann; CREATE ROLE ann LOGIN").await;
+    assert_eq!(moved(&node, &mut ann).err().map(|error| error.code().code()), Some("28000"));
+}
+
+#[tokio::test]
+async fn no_process_id_is_there_twice() {
+    let (node, mut admin) = world().await;
+    let (image, there) = (admin.0.image().unwrap(), sessions());
+    there.begin_pids_at(image.pid() - 1);
+    let _resumed = Session::resume(node.clone(), &there, CLIENT, &image).unwrap();
+    let again = Session::resume(node.clone(), &there, CLIENT, &image);
+    assert_eq!(again.err().map(|error| error.code().code()), Some("55006"));
+    let others = [(); 2].map(|()| Client::new(&node, &there, "ann"));
+    assert_eq!(others.map(|other| other.0.handle().pid), [image.pid() - 1, image.pid() + 1]);
+}

@@ -1,0 +1,95 @@
+//! The SQL layer ends with a term of the lease, and another one begins in the same process.
+
+use crate::support::{Client, comes, options, sessions, store};
+use futures::future::BoxFuture;
+use sql::node::SqlNode;
+use sql::saga::call::{CallError, Caller, Request, Response};
+use sql::shared::{Alone, Sessions};
+use std::sync::Arc;
+use std::time::Instant;
+use storage::vfs::SimVfs;
+use txn::{Limits, Participant, TxnDb};
+
+/// Another system that never answers.
+struct Silent;
+
+impl Caller for Silent {
+    fn post(&self, _: Request) -> BoxFuture<'static, Result<Response, CallError>> {
+        Box::pin(std::future::pending())
+    }
+}
+
+/// Prints how long it takes; run with `--nocapture`.
+async fn begin(store: &Arc<cluster::Node>, participant: &Arc<Participant>) -> (Arc<SqlNode>, Arc<Sessions>) {
+    let db = TxnDb::new(store.clone(), participant.clone(), Limits::default()).unwrap();
+    let began = Instant::now();
+    let (node, sessions) = (sql::start(db, options(Arc::new(Alone))).await.unwrap(), sessions());
+    eprintln!("sql::start: {:?}", began.elapsed());
+    sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
+    (node, sessions)
+}
+
+/// As the server ends a term.
+async fn end(node: Arc<SqlNode>, sessions: Arc<Sessions>, clients: Vec<Client>) {
+    node.sagas.close();
+    sessions.close();
+    sessions.terminate_all();
+    node.stop().await;
+    let (sql, db, catalog) = (Arc::downgrade(&node), Arc::downgrade(&node.db), Arc::downgrade(&node.catalog));
+    drop((node, sessions, clients));
+    comes("the end of SQL", || sql.upgrade().is_none()).await;
+    comes("the end of transactions", || db.upgrade().is_none() && catalog.upgrade().is_none()).await;
+}
+
+/// Uses what keeps something in the node: plans of functions, columns, sagas, a job, snapshots, locks.
+async fn work(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Vec<Client> {
+    let [mut a, mut b] = [(); 2].map(|()| Client::new(node, sessions, "postgres"));
+    a.rows("CREATE TABLE t (k serial PRIMARY KEY, v int); INSERT INTO t (v) SELECT generate_series(1, 5000)")
+        .await;
+    a.rows("CREATE FUNCTION f(n int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT v FROM t WHERE k = n); END'")
+        .await;
+    a.rows("ANALYZE t; SELECT f(1), sum(v), (SELECT count(*) FROM pg_class) FROM t").await;
+    a.rows("CREATE SAGA waits(n int) AS (STEP a DO $$ SELECT 1 $$, STEP b DO CALL http_post('bank', '/'))")
+        .await;
+    a.rows("SELECT saga_start('waits', ROW(1))").await;
+    a.rows("CREATE TEMP TABLE mine (a int); LISTEN news; SELECT pg_advisory_lock(1)").await;
+    a.rows("BEGIN; UPDATE t SET v = 0 WHERE k = 1; PREPARE TRANSACTION 'left'").await;
+    a.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_export_snapshot()").await;
+    a.rows("DECLARE c CURSOR FOR SELECT * FROM t x, t y; FETCH c").await;
+    b.rows("CREATE TEMP TABLE mine (a serial)").await;
+    // The job waits for the prepared writer, and its session goes.
+    tokio::select! {
+        _ = b.query("CREATE INDEX CONCURRENTLY ON t (v)") => panic!("the index did not wait"),
+        () = comes("the job", || !node.jobs.list().is_empty()) => {}
+    }
+    vec![a, b]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
+    let participant = Participant::new(&Limits::default());
+    let store = store(SimVfs::new(1), participant.clone());
+    let (node, sessions) = begin(&store, &participant).await;
+    let clients = work(&node, &sessions).await;
+    end(node, sessions, clients).await;
+
+    let (node, sessions) = begin(&store, &participant).await;
+    let mut client = Client::new(&node, &sessions, "postgres");
+    assert_eq!(client.rows("SELECT count(*) FROM pg_class WHERE relname LIKE 'mine%'").await, "0");
+    client.rows("COMMIT PREPARED 'left'").await;
+    comes("the index", || node.jobs.list().is_empty()).await;
+    assert_eq!(client.rows("SELECT k, f(2) FROM t WHERE v = 0").await, "1|2");
+    end(node, sessions, vec![client]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_outlives_a_term_in_which_every_proposal_fails() {
+    let participant = Participant::new(&Limits::default());
+    let store = store(SimVfs::new(1), participant.clone());
+    let (node, sessions) = begin(&store, &participant).await;
+    let clients = work(&node, &sessions).await;
+    store.shutdown().unwrap();
+    assert!(Client::new(&node, &sessions, "postgres").query("CREATE TABLE late (a int)").await.is_err());
+    sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
+    end(node, sessions, clients).await;
+}
