@@ -51,9 +51,7 @@ impl TxnDb {
         participant: Arc<Participant>,
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
-        let (pins, gc, next_txn) = (Pins::default(), Mutex::default(), AtomicU64::new(1));
-        let (resolver, reserved) = (Resolver::default(), ReservedReads::default());
-        let db = Arc::new(TxnDb { backend, participant, limits, pins, gc, next_txn, resolver, reserved });
+        let db = TxnDb::unrecovered(backend, participant, limits);
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
@@ -61,6 +59,17 @@ impl TxnDb {
         resolve::recover(&db)?;
         across::recover(&db)?;
         Ok(db)
+    }
+
+    /// Has not looked at the engine.
+    pub(crate) fn unrecovered(
+        backend: Arc<dyn Backend>,
+        participant: Arc<Participant>,
+        limits: Limits,
+    ) -> Arc<TxnDb> {
+        let (pins, gc, next_txn) = (Pins::default(), Mutex::default(), AtomicU64::new(1));
+        let (resolver, reserved) = (Resolver::default(), ReservedReads::default());
+        Arc::new(TxnDb { backend, participant, limits, pins, gc, next_txn, resolver, reserved })
     }
 
     /// The snapshot of a statement that begins now: at or above every acknowledged commit.

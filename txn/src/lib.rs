@@ -19,6 +19,7 @@
 //!
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A
 //! transaction can leave its session and survive a restart (`prepared`); what it has read stays `reserved`.
+//! A node that does not lead reads as a `replica`.
 //!
 //! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle
 //! and nowhere else; a reader raises the high-water mark, then looks at the commits under way, then
@@ -51,6 +52,7 @@ mod pins;
 mod planted;
 mod prepared;
 mod reads;
+mod replica;
 mod reserved;
 mod scan;
 mod session;
@@ -75,6 +77,7 @@ pub use metrics::TxnMetrics;
 pub use options::{Access, Isolation, Limits, TxnOptions};
 pub use participant::Participant;
 pub use participant::changes::Stamp;
+pub use replica::{Fence, Replica};
 pub use scan::Scan;
 pub use session::{Holders, LockScope, LockSession};
 pub use storage::engine::{Direction, Span};

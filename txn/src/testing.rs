@@ -9,6 +9,7 @@ mod lives;
 mod machine;
 mod model;
 mod ranges;
+mod replica;
 mod report;
 mod restart;
 mod rules;

@@ -77,6 +77,11 @@ impl ReadView {
         self.reads.as_ref()
     }
 
+    /// Whether the commit of its transaction depends on what is read through it.
+    pub fn remembers_reads(&self) -> bool {
+        self.reads.is_some()
+    }
+
     fn record(&self, key: &[u8]) {
         if let Some(reads) = &self.reads {
             reads.add_key(key);

@@ -1,0 +1,51 @@
+//! What a replica has below it: an engine to read, and no way to change it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::{Ranges, Route};
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use storage::Ts;
+use storage::engine::{AnyEngine, WriteBatch};
+
+use crate::backend::{Backend, Proposed, Refused};
+use crate::{Error, Result};
+
+pub(super) struct ReadOnly {
+    engine: Arc<AnyEngine>,
+    /// None: only writers ask where keys lie.
+    ranges: Ranges,
+}
+
+impl ReadOnly {
+    pub(super) fn new(engine: Arc<AnyEngine>) -> ReadOnly {
+        ReadOnly { engine, ranges: Ranges::default() }
+    }
+}
+
+impl Backend for ReadOnly {
+    fn next_ts(&self) -> Result<Ts> {
+        Err(Error::ReadOnly)
+    }
+
+    fn engine(&self) -> &AnyEngine {
+        &self.engine
+    }
+
+    fn ranges(&self) -> &Ranges {
+        &self.ranges
+    }
+
+    fn propose(&self, _: Route, _: WriteBatch) -> Proposed {
+        ready(Err(Refused::Not(Error::ReadOnly))).boxed()
+    }
+
+    /// Such work ends what was proposed, and nothing was.
+    fn spawn(&self, _: Box<dyn FnOnce() + Send>) {}
+
+    /// Only a proposal is tried again, and none is worth it.
+    fn pause(&self, _: Duration) -> BoxFuture<'static, ()> {
+        ready(()).boxed()
+    }
+}
