@@ -21,7 +21,7 @@ pub use behalf::Behalf;
 use crate::catalog::CatalogSnapshot;
 use crate::kernels::random::Random;
 use crate::privilege::object::require_schema;
-use crate::settings::split_identifiers;
+use crate::settings::{ReadFrom, split_identifiers};
 use crate::shared::activity::Activity;
 use crate::shared::{NodeView, Sessions};
 use crate::types::format::OutputFormat;
@@ -62,6 +62,7 @@ pub struct SessionInfo {
     pub format: OutputFormat,
     /// `None`: wait for locks without limit.
     pub lock_timeout: Option<std::time::Duration>,
+    pub read_from: ReadFrom,
     /// What `currval` and `lastval` answer.
     pub sequences: Arc<SessionSequences>,
     /// What `pg_sleep` asked for and the executor has still to wait.
@@ -92,6 +93,8 @@ pub struct PlanSettings {
     pub hides_rows: bool,
     /// `session_replication_role`: foreign keys and ordinary triggers have done their work elsewhere.
     pub is_replica: bool,
+    /// `phantom.read_from`: the plan has to tell whether it can run elsewhere.
+    pub may_travel: bool,
 }
 
 impl SessionInfo {
@@ -99,6 +102,7 @@ impl SessionInfo {
         PlanSettings {
             hides_rows: self.settings.get("row_security").is_none_or(|value| value == "on"),
             is_replica: self.settings.get("session_replication_role").is_some_and(|value| value == "replica"),
+            may_travel: self.read_from != ReadFrom::Leader,
         }
     }
 
@@ -123,6 +127,7 @@ impl SessionInfo {
             statement_start: 0,
             format: OutputFormat::default(),
             lock_timeout: None,
+            read_from: ReadFrom::Leader,
             sequences: Arc::default(),
             nap: Arc::default(),
             locks: Arc::default(),

@@ -8,7 +8,7 @@
 //! | Layer | Modules |
 //! |---|---|
 //! | Sessions | `start` opens a node, `saga_runner` drives sagas, `session` is one connection |
-//! | Statements | `copy`, `dispatch`, `saga`, `plpgsql`, `ddl`, `jobs` (online schema changes), `explain` |
+//! | Statements | `follower` (queries that run on another node), `copy`, `dispatch`, `saga`, `plpgsql`, `ddl`, `jobs` (online schema changes), `explain` |
 //! | Execution | `exec`, `analyze`, `node` (what executors share) |
 //! | Planning | `plan`, `table` (rows as keys and values), `expr` (compiled expressions) |
 //! | Introspection | `system` (functions that need session or catalog), `pgcatalog` (system catalogs as tables) |
@@ -28,6 +28,7 @@ pub mod dispatch;
 pub mod exec;
 pub mod explain;
 pub mod expr;
+pub mod follower;
 pub mod info;
 pub mod ir;
 pub mod jobs;

@@ -3,14 +3,17 @@
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
 //! - `collector`: garbage collection. `balance`: memory between store and queries.
 //! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
+//! - `followers`: streams to the nodes that run queries for this one.
 
 mod balance;
 mod bootstrap;
 mod collector;
+mod followers;
 mod pending_rows;
 mod sagas;
 mod temporary;
 
+pub(crate) use followers::{Fenced, Followers, Line};
 pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
 
@@ -23,7 +26,9 @@ use crate::shared::{Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransact
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;
 use crate::{Oid, Result, SqlError, txn_error};
+use std::collections::HashMap;
 use std::sync::Arc;
+use storage::Ts;
 use tokio::sync::watch;
 use txn::TxnDb;
 
@@ -54,6 +59,7 @@ pub struct SqlNode {
     pub sagas: Arc<Sagas>,
     pub(crate) functions: Bodies,
     pub(crate) pending_rows: PendingRows,
+    pub(crate) followers: Followers,
     pub exported: ExportedSnapshots,
     pub xids: Arc<Xids>,
     /// Memory and threads of queries.
@@ -78,31 +84,50 @@ impl SqlNode {
             bootstrap::create(&db).await?;
             catalog = load().await?;
         }
-        let statistics = StatisticsStore::load(&db.view(db.snapshot_ts())).await?;
         let node = Arc::new(SqlNode {
-            statistics: Arc::new(statistics),
-            catalogs: CatalogShelf::default(),
-            db: db.clone(),
+            statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
             catalog: Arc::new(catalog),
-            oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
-            row_ids: Counter::new("row", 1),
-            sequences: Sequences::default(),
             prepared: Arc::new(PreparedTransactions::load(&db).await?),
             jobs: Arc::new(Jobs::load(&db).await?),
-            sagas: Arc::default(),
-            functions: Bodies::default(),
-            pending_rows: PendingRows::default(),
-            exported: ExportedSnapshots::default(),
             xids: Xids::start(&db).await?,
-            engine,
-            options,
-            stopping: watch::Sender::new(false),
+            ..SqlNode::empty(&db, options, engine)
         });
         node.drop_leftovers().await?;
         collector::start(&node);
         balance::start(&node);
 
         Ok(node)
+    }
+
+    /// For the queries that a follower runs, which bring their definitions along.
+    pub(crate) fn of_replica(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Arc<SqlNode> {
+        let node = Arc::new(SqlNode::empty(db, options, engine));
+        balance::start(&node);
+        node
+    }
+
+    /// Knows nothing of what the store holds.
+    fn empty(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> SqlNode {
+        SqlNode {
+            statistics: Arc::default(),
+            catalogs: CatalogShelf::default(),
+            db: db.clone(),
+            catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
+            oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
+            row_ids: Counter::new("row", 1),
+            sequences: Sequences::default(),
+            prepared: Arc::default(),
+            jobs: Arc::default(),
+            sagas: Arc::default(),
+            functions: Bodies::default(),
+            pending_rows: PendingRows::default(),
+            followers: Followers::default(),
+            exported: ExportedSnapshots::default(),
+            xids: Xids::with(db, 0..0),
+            engine,
+            options,
+            stopping: watch::Sender::new(false),
+        }
     }
 
     /// Ends the collector, and the sagas, queries and jobs that still run: their threads read the store.

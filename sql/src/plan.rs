@@ -9,7 +9,7 @@
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a function of the user, called by a statement of its own. `cursor`: queries whose rows know their places.
-//! - `effort`: what takes long though it touches few rows.
+//! - `effort`: what takes long though it touches few rows. `portable`: what another node can run.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
 mod access;
@@ -27,6 +27,7 @@ mod modify;
 mod modifying_cte;
 mod nested;
 pub(crate) mod order;
+mod portable;
 pub(crate) mod prepare;
 mod pull_up;
 mod select;
@@ -59,6 +60,7 @@ pub use nested::{
     AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
 };
 pub(crate) use order::{CallOrder, compare_keys, row_key};
+pub use portable::Portable;
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use select::SelectPlan;
@@ -93,6 +95,8 @@ pub struct Plan {
     /// What is locked before it runs.
     pub locks: Locks,
     pub effort: Effort,
+    /// `None`: only this node can run it, or the session has not asked for another.
+    pub portable: Option<Portable>,
 }
 
 #[derive(Debug)]

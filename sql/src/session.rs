@@ -11,6 +11,7 @@
 //!   `image`: what moves to another node.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`, `cursor`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
+//!   `shipping`: the same on a follower.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
 //! - `utility`: statements that the session answers itself, with `constraints`, `databases` and `past` (older snapshots).
 
@@ -32,6 +33,7 @@ mod plan_cache;
 pub mod portals;
 mod role;
 pub mod run;
+mod shipping;
 mod simple;
 pub mod statements;
 mod tables;

@@ -19,10 +19,10 @@ mod value;
 pub use check::normal_time_zone;
 use definition::OWN_PREFIX;
 pub use definition::{Context, Definition, Kind, REPORTED, SettingId, definitions, find};
-pub(crate) use image::SettingsImage;
+pub(crate) use image::{Named, SettingsImage};
 pub(crate) use list::joined;
-pub use live::{Keepalive, Live, NoticeLevel};
-pub(crate) use live::{notice_level, split_identifiers};
+pub use live::{Keepalive, Live, NoticeLevel, ReadFrom};
+pub(crate) use live::{isolation, notice_level, split_identifiers};
 
 /// Takes an accepted value over into pictures of settings: the typed one, and the one by lower-case name.
 pub(super) fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut HashMap<String, String>) {

@@ -4,6 +4,7 @@ mod bind_golden;
 mod cluster_views;
 mod copy;
 mod dropped_commits;
+mod follower;
 mod full_disk;
 mod layers;
 mod moving;

@@ -100,6 +100,7 @@ impl Client {
         let answer = async {
             let mut rows = String::new();
             for statement in self.0.batch(text)? {
+                self.0.begin_command();
                 let mut portal = self.0.open(statement)?;
                 rows = self.fetch(&mut portal, None).await?.0;
             }

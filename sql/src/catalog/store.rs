@@ -76,14 +76,27 @@ impl CatalogStore {
         let databases = shared(assemble(by_database, view.ts()));
         // Builds that named no features have written some.
         databases.values().try_for_each(|catalog| require_all(&*requirements, catalog.objects(), catalog))?;
-        Ok(CatalogStore {
+        Ok(CatalogStore::new(databases, view.ts(), requirements))
+    }
+
+    pub(crate) fn new(
+        databases: HashMap<Oid, Arc<CatalogSnapshot>>,
+        version: Ts,
+        requirements: Arc<dyn Requirements>,
+    ) -> CatalogStore {
+        CatalogStore {
             databases: ArcSwap::from_pointee(databases),
-            last_published: AtomicU64::new(view.ts().0),
+            last_published: AtomicU64::new(version.0),
             published: Notify::new(),
             committing: Mutex::new(()),
-            history: History::new(view.ts()),
+            history: History::new(version),
             requirements,
-        })
+        }
+    }
+
+    /// Whether no snapshot taken so far sees newer definitions than those of `version`; `false` says nothing.
+    pub(crate) fn is_unchanged_since(&self, version: Ts) -> bool {
+        self.committing.try_lock().is_ok() && self.last_published() == version.0
     }
 
     /// The newest committed catalog of a database.

@@ -364,6 +364,7 @@ fn plan_of(cx: &PlanContext, kind: PlanKind, locks: plan::Locks) -> Plan {
         role: cx.info.role,
         locks,
         effort: plan::Effort::Any,
+        portable: None,
     }
 }
 

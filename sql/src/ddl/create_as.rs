@@ -157,6 +157,7 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         role,
         locks: Locks::default(),
         effort: Effort::Any,
+        portable: None,
     };
     let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
     let tag = done.map_err(SqlError::past_replanning)?;

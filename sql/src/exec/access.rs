@@ -1,7 +1,7 @@
 //! What all executors use.
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
-//!   constraints that wait for that. `sink`: where its rows go.
+//!   constraints that wait for that. `sink`: where its rows go. `route`: on which node it runs.
 //! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
@@ -16,6 +16,7 @@ pub(crate) mod inner;
 pub(crate) mod large_object;
 pub(crate) mod lock;
 pub(crate) mod read;
+mod route;
 mod runner;
 mod search;
 pub(crate) mod sequence;
@@ -30,6 +31,7 @@ pub use deferred::{ConstraintState, Timing};
 pub(crate) use inner::{Answered, run_inner};
 pub(crate) use lock::{lock_relation, shown_writer};
 pub use read::TableReader;
+pub(crate) use route::is_for_follower;
 pub(crate) use runner::Runner;
 pub(crate) use search::AscendingSearch;
 pub(crate) use sink::AllRows;

@@ -1,7 +1,7 @@
 //! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
 use super::{document, nested, output, row as point, text};
-use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::batch as relational;
 use crate::parse::ExplainFormat;
 use crate::pgcatalog::query_expression;
@@ -66,6 +66,10 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
         output::add(&mut root, query, &|value| {
             query_expression(&explain.plan.catalog, cx.info, query, value)
         });
+    }
+    // What is analyzed runs here.
+    if !options.analyze && is_for_follower(&explain.plan, cx)? {
+        root = root.detail("Read From", "follower");
     }
     if options.analyze && execution.is_none() {
         planning += begun.elapsed();

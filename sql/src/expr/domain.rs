@@ -25,7 +25,7 @@ pub fn bind_domain_check(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -
     compile(&domain_condition(catalog, base, text)?, &|_| Some(0)).map(DomainCheck)
 }
 
-fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
+pub(crate) fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
     bind_stored_condition(catalog, text, &domain_row(base), Kept::Check)
 }
 

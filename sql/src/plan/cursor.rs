@@ -33,8 +33,16 @@ pub fn prepare_cursor(
         kind = plan_query(cx, query)?;
     }
     let (catalog, role) = (cx.catalog.clone(), cx.info.role);
-    let plan =
-        Plan { params: params.to_vec(), columns: None, kind, catalog, role, locks, effort: Effort::Any };
+    let plan = Plan {
+        params: params.to_vec(),
+        columns: None,
+        kind,
+        catalog,
+        role,
+        locks,
+        effort: Effort::Any,
+        portable: None,
+    };
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }
 

@@ -6,7 +6,7 @@ use super::explain::{ExplainPlan, Options};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
 use super::pull_up::pull_up;
-use super::{Effort, Locks, Plan, PlanKind, locks_of};
+use super::{Effort, Locks, Plan, PlanKind, Portable, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
@@ -53,7 +53,7 @@ pub(crate) fn prepare_with(
     if let Body::Explain(explain) = &statement.body {
         return prepare_explain(cx, explain, types.types());
     }
-    let (mut locks, mut effort) = (Locks::default(), Effort::default());
+    let (mut locks, mut effort, mut portable) = (Locks::default(), Effort::default(), None);
     let (kind, columns) = match &statement.body {
         Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
             let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
@@ -67,6 +67,7 @@ pub(crate) fn prepare_with(
                 // What cannot be planned may not be run either: that is what the role is told.
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
                 Ok(()) => {
+                    portable = Portable::of(cx, &bound);
                     let (kind, columns) = plan_bound(cx, bound)?;
                     locks = locks.with_references(&kind);
                     (kind, columns)
@@ -81,7 +82,7 @@ pub(crate) fn prepare_with(
         }
     };
     let (params, catalog) = (types.types().to_vec(), cx.catalog.clone());
-    Ok(Arc::new(Plan { params, columns, kind, catalog, role: cx.info.role, locks, effort }))
+    Ok(Arc::new(Plan { params, columns, kind, catalog, role: cx.info.role, locks, effort, portable }))
 }
 
 /// The columns that a statement gives, if it gives rows.
@@ -163,6 +164,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
         role: cx.info.role,
         locks: plan.locks.clone(),
         effort: plan.effort,
+        portable: None,
     }))
 }
 

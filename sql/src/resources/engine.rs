@@ -189,11 +189,19 @@ impl Engine {
             }
             drop(turn);
         };
+        Ok(Batches { rows, task: self.spawn(run)? })
+    }
+
+    /// Runs work that may compute for long on the threads of queries.
+    pub(crate) fn spawn<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<JoinHandle<T>> {
         let threads = self.threads.lock();
         let threads = threads.as_ref().ok_or_else(|| {
             SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
         })?;
-        Ok(Batches { rows, task: threads.spawn(Aside::new(run)) })
+        Ok(threads.spawn(Aside::new(work)))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::ir::OutputColumn;
 use crate::parse::alone::may_end;
 use crate::parse::{Body, SessionStatement, Statement};
 use crate::plan::PlanKind;
-use crate::settings::Source;
+use crate::settings::{ReadFrom, Source};
 use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -183,7 +183,8 @@ impl Session {
             return None;
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;
-        if !self.lock_now(plan).ok()? {
+        let travels = plan.portable.is_some() && self.settings.live().read_from == ReadFrom::Follower;
+        if travels || !self.lock_now(plan).ok()? {
             return None;
         }
         self.start_query().and_then(|()| self.refresh_info()).ok()?;
@@ -227,6 +228,9 @@ impl Session {
                         portal.state = PortalState::Running(execution);
                     }
                     return Ok(progress.into());
+                }
+                PortalState::Shipped(shipped) => {
+                    return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
                 }
                 PortalState::Session(params) => {
                     match Box::pin(self.utility(portal.prepared.clone(), params)).await? {
@@ -287,6 +291,11 @@ impl Session {
         loop {
             prepared = self.begin_plan(prepared).await?;
             let plan = prepared.runs()?;
+            if plan.portable.is_some()
+                && let Some(shipped) = Box::pin(self.ship(&prepared, &params)).await?
+            {
+                return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
+            }
             let ends = match &plan.kind {
                 PlanKind::Procedure(_) => alone,
                 PlanKind::Ddl(statement) => alone && may_end(statement),

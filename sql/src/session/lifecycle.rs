@@ -103,6 +103,7 @@ impl Session {
             statement_start: 0,
             format: settings.live().format.clone(),
             lock_timeout: None,
+            read_from: settings.live().read_from,
             sequences: Arc::default(),
             nap: Arc::default(),
             effects: Arc::default(),
@@ -238,6 +239,7 @@ impl Session {
             statement_start,
             format: self.settings.live().format.clone(),
             lock_timeout: self.settings.live().lock_timeout,
+            read_from: self.settings.live().read_from,
             settings: self.settings.picture(),
             ..SessionInfo::clone(&self.info)
         });

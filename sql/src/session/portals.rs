@@ -3,6 +3,7 @@
 use super::cursor::Cursor;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
+use crate::follower::Shipped;
 use crate::info::kept::{Kept, KeptCursor};
 use crate::info::opened::no_cursor_error;
 use crate::ir::OutputColumn;
@@ -61,6 +62,8 @@ pub enum PortalState {
     },
     /// Under way, with rows handed out so far.
     Running(Box<Execution>),
+    /// Under way on a follower.
+    Shipped(Box<Shipped>),
     /// A statement of the session's own, with the parameters of the query in it.
     Session(Vec<Datum>),
     /// A COPY, which the front end drives.

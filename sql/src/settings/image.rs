@@ -43,6 +43,14 @@ impl Settings {
         }
     }
 
+    /// All that differs from the defaults now; of two values of a name the later one counts.
+    pub(crate) fn in_force(&self) -> Named {
+        [&self.base, &self.layers.session, &self.layers.local]
+            .into_iter()
+            .flat_map(|layer| layer.named())
+            .collect()
+    }
+
     /// The value that RESET gives, and the one in force.
     pub(crate) fn first_and_present(&self, name: &str) -> [&str; 2] {
         find(name).map_or([""; 2], |id| [self.base_value(id), self.value(id)])

@@ -27,8 +27,20 @@ pub struct Live {
     pub notice_level: NoticeLevel,
     /// Whether a backslash is an ordinary character in strings without `E`.
     pub conforming_strings: bool,
+    pub read_from: ReadFrom,
+    /// `None`: every statement sees every commit.
+    pub max_staleness: Option<Duration>,
     /// Counts changes of anything here, so that pictures derived from it know when they are old.
     pub version: u64,
+}
+
+/// `phantom.read_from`: where queries run that could run anywhere.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadFrom {
+    Leader,
+    /// The large ones on a follower.
+    Any,
+    Follower,
 }
 
 /// How the operating system finds out that a client is gone.
@@ -83,6 +95,8 @@ impl Default for Live {
             search_path: vec!["$user".to_owned(), "public".to_owned()],
             notice_level: NoticeLevel::Notice,
             conforming_strings: true,
+            read_from: ReadFrom::Leader,
+            max_staleness: None,
             version: 0,
         }
     }
@@ -127,6 +141,14 @@ impl Live {
             "default_transaction_isolation" => self.default_isolation = isolation(value),
             "default_transaction_read_only" => self.default_read_only = value == "on",
             "default_transaction_deferrable" => self.default_deferrable = value == "on",
+            "phantom.max_staleness" => self.max_staleness = millis(value),
+            "phantom.read_from" => {
+                self.read_from = match value {
+                    "any" => ReadFrom::Any,
+                    "follower" => ReadFrom::Follower,
+                    _ => ReadFrom::Leader,
+                }
+            }
             "search_path" => self.search_path = split_identifiers(value).unwrap_or_default(),
             "standard_conforming_strings" => self.conforming_strings = value == "on",
             "client_min_messages" => self.notice_level = notice_level(value),

@@ -69,21 +69,26 @@ pub enum XidStatus {
 impl Xids {
     pub(crate) async fn start(db: &Arc<TxnDb>) -> Result<Arc<Xids>> {
         let first = reserve(db, "xid", FIRST, BLOCK).await?;
+        Ok(Xids::with(db, first..first + BLOCK))
+    }
+
+    /// With these numbers at hand.
+    pub(crate) fn with(db: &Arc<TxnDb>, block: Range<u64>) -> Arc<Xids> {
         let state = State {
-            block: first..first + BLOCK,
+            known_from: block.start,
+            block,
             spare: None,
             fetching: false,
-            known_from: first,
             running: BTreeSet::new(),
             ended: VecDeque::new(),
             failed: BTreeSet::new(),
         };
-        Ok(Arc::new(Xids {
+        Arc::new(Xids {
             db: db.clone(),
             runtime: Handle::current(),
             state: Mutex::new(state),
             ended: AtomicU64::new(0),
-        }))
+        })
     }
 
     /// A new number. Its transaction runs until it is dropped.

@@ -56,6 +56,13 @@ impl StatisticsStore {
         Ok(StatisticsStore { tables: ArcSwap::from_pointee(tables), ..StatisticsStore::default() })
     }
 
+    /// Takes over what another node has stored.
+    pub(crate) async fn reload(&self, view: &ReadView) -> Result<()> {
+        self.tables.store(StatisticsStore::load(view).await?.tables.into_inner());
+        self.version.fetch_add(1, Ordering::Release);
+        Ok(())
+    }
+
     pub fn of(&self, table: &TableDescriptor) -> Option<Arc<TableStatistics>> {
         let tables = self.tables.load();
         [table.database, Oid::NONE]

@@ -1,6 +1,7 @@
 //! The error a client sees: PostgreSQL's fields, kept small so that results stay cheap to pass.
 
 use crate::sqlstate::SqlState;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 pub type Result<T, E = SqlError> = std::result::Result<T, E>;
@@ -13,7 +14,7 @@ const SCHEMA_CHANGED: &str = "could not serialize access due to a concurrent cha
 pub struct SqlError(Box<Fields>);
 
 /// The fields of an ErrorResponse (PostgreSQL 15, "Error and Notice Message Fields").
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fields {
     pub code: SqlState,
     pub message: String,
@@ -30,6 +31,12 @@ pub struct Fields {
     pub column: Option<String>,
     pub data_type: Option<String>,
     pub constraint: Option<String>,
+}
+
+impl From<Fields> for SqlError {
+    fn from(fields: Fields) -> SqlError {
+        SqlError(Box::new(fields))
+    }
 }
 
 impl SqlError {

@@ -2,6 +2,7 @@
 //! Source: PostgreSQL 15, appendix A.
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// Codes that RAISE may make up while the process lives: they are kept for good.
 const MOST_OF_USERS: usize = 10_000;
@@ -9,6 +10,19 @@ const MOST_OF_USERS: usize = 10_000;
 /// An SQLSTATE: five characters.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SqlState(&'static str);
+
+impl Serialize for SqlState {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for SqlState {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<SqlState, D::Error> {
+        SqlState::of_user(&String::deserialize(deserializer)?)
+            .ok_or_else(|| de::Error::custom("not an SQLSTATE"))
+    }
+}
 
 impl SqlState {
     pub fn code(self) -> &'static str {

@@ -1,0 +1,59 @@
+//! Catalog and statistics on a follower: read from its own engine when a statement names versions that it does not have.
+
+use super::request::Request;
+use super::wire::broken;
+use crate::Result;
+use crate::catalog::{CatalogSnapshot, CatalogStore};
+use crate::node::SqlNode;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use storage::Ts;
+use tokio::sync::Mutex;
+use txn::Fence;
+
+/// Versions of the catalog that are kept: transactions that began before a change go on with theirs.
+const MOST_VERSIONS: usize = 3;
+
+/// Held while something is read: who needs the same waits for it.
+#[derive(Default)]
+pub(super) struct Definitions(Mutex<Loaded>);
+
+#[derive(Default)]
+struct Loaded {
+    /// By version, in the order of their loading.
+    catalogs: VecDeque<(u64, CatalogStore)>,
+    /// The versions of catalog and statistics when those were read. The latter begins anew with each leader, and so
+    /// the former has changed then.
+    statistics: Option<(u64, u64)>,
+}
+
+impl Definitions {
+    /// The catalog that the leader has planned a request with. `is_sound` tells whether what was read may be kept.
+    pub(super) async fn of(
+        &self,
+        node: &SqlNode,
+        request: &Request,
+        fence: &Fence,
+        is_sound: impl Fn() -> Result<()>,
+    ) -> Result<Arc<CatalogSnapshot>> {
+        let (version, mut loaded) = (request.context.catalog, self.0.lock().await);
+        if !loaded.catalogs.iter().any(|(known, _)| *known == version) {
+            let view = node.db.view(Ts(request.snapshot.catalog_at));
+            let catalog = CatalogStore::load(&view, Arc::new(())).await?;
+            is_sound()?;
+            if loaded.catalogs.len() == MOST_VERSIONS {
+                loaded.catalogs.pop_front();
+            }
+            loaded.catalogs.push_back((version, catalog));
+        }
+        let statistics = Some((version, request.snapshot.statistics));
+        if loaded.statistics < statistics {
+            // The newest there are: no answer depends on them.
+            node.statistics.reload(&node.db.view(fence.horizon)).await?;
+            loaded.statistics = statistics;
+        }
+        let found = loaded.catalogs.iter().find(|(known, _)| *known == version);
+        let catalog = found.and_then(|(_, all)| all.snapshot(request.context.database));
+        catalog.ok_or_else(|| broken("the follower does not have the database"))
+    }
+}

@@ -1,0 +1,169 @@
+//! The follower's end of a stream: statements one after the other, each watched while it runs.
+
+use super::answer::{Answer, Ended, Remembered};
+use super::definitions::Definitions;
+use super::request::Request;
+use super::wire::{self, Inbox, broken};
+use crate::cancel::{CancelReason, CancelToken};
+use crate::exec::batch;
+use crate::node::{SqlNode, SqlOptions};
+use crate::resources::Engine;
+use crate::shared::Stream;
+use crate::{Result, txn_error};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use storage::engine::{ApplyState, RangeId};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+use txn::Replica;
+
+/// How long the node may take to reach a fence. Then the leader is faster.
+const CATCH_UP: Duration = Duration::from_millis(500);
+/// How often the leader hears of a statement that has no rows to show.
+const ALIVE_EVERY: Duration = Duration::from_millis(200);
+/// A stream without a statement is closed then: its leader has given it up long before.
+const IDLE: Duration = Duration::from_secs(60);
+
+/// How far the log of each range has to be applied.
+pub type Marks = Vec<(RangeId, ApplyState)>;
+
+/// Runs the leader's queries on this node. It writes nothing.
+pub struct Reader {
+    shared: Arc<Shared>,
+    options: SqlOptions,
+    node: Mutex<Started>,
+}
+
+/// What the statements of all streams use.
+pub(super) struct Shared {
+    pub(super) replica: Arc<Replica>,
+    pub(super) definitions: Definitions,
+    pub(super) statements: AtomicU64,
+}
+
+enum Started {
+    NotYet,
+    Node(Arc<SqlNode>),
+    Stopped,
+}
+
+/// A statement at work on the threads of queries; dropping this ends it.
+struct Running {
+    task: JoinHandle<Result<Ended>>,
+    messages: mpsc::Receiver<Vec<u8>>,
+    cancel: CancelToken,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.cancel.cancel(CancelReason::ClientGone);
+        self.task.abort();
+    }
+}
+
+impl Reader {
+    /// Threads and definitions come with the first statement. Of `options` only the bounds of memory count.
+    pub fn new(replica: Arc<Replica>, options: SqlOptions) -> Reader {
+        let shared = Shared { replica, definitions: Definitions::default(), statements: AtomicU64::new(0) };
+        Reader { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
+    }
+
+    /// How many statements have begun to run here.
+    pub fn statements(&self) -> u64 {
+        self.shared.statements.load(Ordering::Relaxed)
+    }
+
+    /// Ends the statements that run, and declines further ones. Returns when their threads have left the store.
+    pub async fn stop(&self) {
+        let started = std::mem::replace(&mut *self.node.lock(), Started::Stopped);
+        if let Started::Node(node) = started {
+            node.stop().await;
+        }
+    }
+
+    /// Answers the statements of one stream until it ends. Whoever is at its other end can read everything.
+    ///
+    /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has heard of it. It is dropped
+    /// if it takes long.
+    pub async fn serve(&self, mut stream: impl Stream, reach: impl Fn(Marks) -> BoxFuture<'static, bool>) {
+        let (mut inbox, mut remembered) = (Inbox::default(), None);
+        while let Ok((wire::QUERY, body)) = inbox.next(&mut stream, IDLE).await {
+            let answered = match self.begin(body, &reach, remembered.take()).await {
+                Ok(running) => watch(running, &mut stream, &mut inbox).await,
+                Err(error) => Err(error),
+            };
+            match answered {
+                Ok(kept) => remembered = Some(kept),
+                Err(error) => {
+                    tracing::debug!(%error, "a query of the leader is not answered here");
+                    let mut message = vec![];
+                    if wire::put(&mut message, wire::DECLINED, &[error.message().as_bytes()]).is_ok() {
+                        // The end of the stream says the same.
+                        let _ = timeout(IDLE, wire::send(&mut stream, &message)).await;
+                    }
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn begin(
+        &self,
+        body: Bytes,
+        reach: impl Fn(Marks) -> BoxFuture<'static, bool>,
+        remembered: Option<Remembered>,
+    ) -> Result<Running> {
+        let (request, params) = Request::read(body)?;
+        let (replica, fence) = (&self.shared.replica, request.snapshot.fence());
+        let replacements = replica.replacements();
+        if timeout(CATCH_UP, reach(fence.marks.clone())).await != Ok(true) {
+            return Err(broken("the follower is behind"));
+        }
+        replica.admit(&fence).map_err(txn_error)?;
+        let (node, cancel, (out, messages)) = (self.node()?, CancelToken::default(), mpsc::channel(1));
+        let (shared, stop) = (self.shared.clone(), cancel.clone());
+        let answer = Answer { shared, node: node.clone(), request, fence, replacements, cancel: stop, out };
+        Ok(Running { task: node.engine.spawn(answer.give(params, remembered))?, messages, cancel })
+    }
+
+    fn node(&self) -> Result<Arc<SqlNode>> {
+        let mut started = self.node.lock();
+        match &*started {
+            Started::Node(node) => Ok(node.clone()),
+            Started::Stopped => Err(broken("the follower stops")),
+            Started::NotYet => {
+                let engine = Engine::new(self.options.memory_bytes, batch::planner)?;
+                let node = SqlNode::of_replica(self.shared.replica.db(), self.options.clone(), engine);
+                *started = Started::Node(node.clone());
+                Ok(node)
+            }
+        }
+    }
+}
+
+/// Hands a statement's messages on, until it ends or the leader has gone.
+async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox) -> Result<Remembered> {
+    loop {
+        let mut messages = tokio::select! {
+            biased;
+            messages = running.messages.recv() => match messages {
+                Some(messages) => messages,
+                None => break,
+            },
+            _ = inbox.next(stream, IDLE) => return Err(broken("the leader has given the statement up")),
+            () = sleep(ALIVE_EVERY) => vec![],
+        };
+        if messages.is_empty() {
+            wire::put(&mut messages, wire::ALIVE, &[])?;
+        }
+        wire::send(stream, &messages).await?;
+    }
+    let Ended { messages, remembered } = (&mut running.task).await.map_err(broken)??;
+    wire::send(stream, &messages).await?;
+    Ok(remembered)
+}

@@ -1,0 +1,203 @@
+//! The leader's end: a query goes to a follower, and its rows to the session's sink.
+
+use super::request::{Context, Request, Snapshot, Transaction, VERSION};
+use super::wire::{self, Inbox, broken};
+use crate::error::Notice;
+use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::info::identity::Modes;
+use crate::node::{Fenced, Line, SqlNode};
+use crate::parse::Statement;
+use crate::plan::Plan;
+use crate::settings::Named;
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState, txn_error};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+use txn::ReadView;
+
+/// How long a follower may be silent while the leader can still run the query itself. One at work says so several
+/// times within it.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The same after the first row, when giving up fails the statement.
+const LAST_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A query that `is_for_follower`, with what only its session knows.
+pub(crate) struct Shipment<'s> {
+    pub(crate) plan: &'s Plan,
+    pub(crate) statement: &'s Statement,
+    pub(crate) params: &'s [Datum],
+    pub(crate) settings: Named,
+    pub(crate) modes: Modes,
+    /// How old its snapshot may be; `None`: it is the statement's own.
+    pub(crate) staleness: Option<Duration>,
+}
+
+/// A query that a follower has begun to answer. Dropping it closes the stream, which ends the follower's work.
+pub struct Shipped {
+    /// `None` once the follower has said all.
+    line: Option<Line>,
+    inbox: Inbox,
+    /// Keeps the versions that the follower reads.
+    snapshot: ReadView,
+    /// Where the statement begins in its query string.
+    offset: usize,
+    width: usize,
+    in_hand: InHand,
+    notices: Vec<Notice>,
+    /// Rows since the portal was last suspended.
+    sent: u64,
+}
+
+enum InHand {
+    Rows { left: usize, values: Bytes },
+    Complete,
+    Error(SqlError),
+}
+
+/// Sends a query to a follower and waits for the beginning of its answer. `None`: no follower can, and nothing has happened.
+pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Shipped>> {
+    let Some((snapshot, fenced)) = fence(&shipment, cx).await? else { return Ok(None) };
+    let (node, offset) = (cx.node, shipment.statement.range.start);
+    let (params, request) = (shipment.params, request(shipment, &fenced, cx));
+    let Ok(message) = request.message(params) else { return Ok(None) };
+    let Some(line) = line(node).await else { return Ok(None) };
+    let follower = line.node;
+    let mut shipped = Shipped {
+        line: Some(line),
+        inbox: Inbox::default(),
+        snapshot,
+        offset,
+        width: request.columns.len(),
+        in_hand: InHand::Complete,
+        notices: vec![],
+        sent: 0,
+    };
+    match shipped.begin(node, &message).await {
+        Ok(()) => Ok(Some(shipped)),
+        Err(error) => {
+            tracing::debug!(%error, follower, "the leader runs a query that a follower could not");
+            node.followers.forget(follower);
+            Ok(None)
+        }
+    }
+}
+
+/// The snapshot to read at, pinned, and its fence.
+async fn fence(shipment: &Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<(ReadView, Arc<Fenced>)>> {
+    let node = cx.node;
+    let recent = shipment.staleness.and_then(|age| node.followers.fence_within(age));
+    let oldest = shipment.plan.catalog.version.max(node.db.gc_safe_point());
+    if let Some(recent) = recent.filter(|recent| recent.fence.ts >= oldest) {
+        return Ok(Some((node.db.view(recent.fence.ts).pinned(), recent)));
+    }
+    let (made, statistics) = (Instant::now(), node.statistics.version());
+    let snapshot = node.db.view(cx.txn.view(node).ts()).pinned();
+    let Some(fence) = node.db.fence(snapshot.ts()).await.map_err(txn_error)? else { return Ok(None) };
+    let fenced = Arc::new(Fenced { fence, statistics, made });
+    if shipment.staleness.is_some() {
+        node.followers.keep(fenced.clone());
+    }
+    Ok(Some((snapshot, fenced)))
+}
+
+fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Request {
+    let Shipment { plan, statement, settings, modes, .. } = shipment;
+    // Definitions that have not changed for long cannot be read at their own timestamp any more.
+    let version = plan.catalog.version;
+    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.fence.ts } else { version };
+    Request {
+        version: VERSION.to_owned(),
+        context: Context::of(cx.info, &plan.catalog, settings),
+        text: statement.text[statement.range.clone()].to_owned(),
+        params: plan.params.clone(),
+        columns: plan.columns.iter().flatten().map(|column| column.ty.oid).collect(),
+        transaction: Transaction::of(cx.info, modes),
+        snapshot: Snapshot::of(&fenced.fence, catalog_at, fenced.statistics),
+    }
+}
+
+async fn line(node: &SqlNode) -> Option<Line> {
+    if let Some(idle) = node.followers.take() {
+        return Some(idle);
+    }
+    let (follower, stream) = timeout(PATIENCE, node.options.cluster.follower()).await.ok()??;
+    Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream) })
+}
+
+impl Shipped {
+    async fn begin(&mut self, node: &SqlNode, message: &[u8]) -> Result<()> {
+        let line = self.line.as_mut().expect("there until the answer has ended");
+        timeout(PATIENCE, wire::send(line.stream.get_mut(), message)).await.map_err(broken)??;
+        self.receive(node, PATIENCE).await
+    }
+
+    /// Takes the next rows in hand, or the end. An error is the follower's, not the statement's.
+    async fn receive(&mut self, node: &SqlNode, silence: Duration) -> Result<()> {
+        let line = self.line.as_mut().expect("there until the answer has ended");
+        let placed = |mut report: Notice| {
+            report.error = report.error.moved(|at| at.saturating_add(self.offset));
+            report
+        };
+        self.in_hand = loop {
+            let (kind, mut body) = self.inbox.next(line.stream.get_mut(), silence).await?;
+            match kind {
+                wire::ALIVE => {}
+                wire::NOTICE => self.notices.push(placed(wire::take_report(&body)?)),
+                wire::ROWS => break InHand::Rows { left: wire::take_count(&mut body)?, values: body },
+                wire::COMPLETE => break InHand::Complete,
+                wire::ERROR => break InHand::Error(placed(wire::take_report(&body)?).error),
+                wire::DECLINED => return Err(broken(String::from_utf8_lossy(&body))),
+                _ => return Err(broken("a message of an unknown kind")),
+            }
+        };
+        // The pin may have come too late. The safe point rises here before any follower loses a version.
+        if self.snapshot.ts() < node.db.gc_safe_point() {
+            return Err(txn_error(txn::Error::SnapshotTooOld));
+        }
+        if let Some(line) = self.line.take_if(|_| !matches!(self.in_hand, InHand::Rows { .. })) {
+            node.followers.put(line);
+        }
+        Ok(())
+    }
+
+    /// As `Execution::run`.
+    pub(crate) async fn run(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Progress> {
+        let mut now = 0;
+        loop {
+            cx.cancel.check()?;
+            cx.notices.append(&mut self.notices);
+            let (left, values) = match &mut self.in_hand {
+                InHand::Rows { left, values } => (left, values),
+                InHand::Complete => return Ok(Progress::Done(format!("SELECT {}", self.sent))),
+                InHand::Error(error) => return Err(error.clone()),
+            };
+            while *left > 0 {
+                sink.row(&wire::take_values(values, self.width).map_err(lost)?)?;
+                (*left, now, self.sent) = (*left - 1, now + 1, self.sent + 1);
+                if Some(now) == max_rows {
+                    self.sent = 0;
+                    return Ok(Progress::Suspended);
+                }
+                if sink.is_full() {
+                    return Ok(Progress::Paused);
+                }
+            }
+            self.receive(cx.node, LAST_PATIENCE).await.map_err(lost)?;
+        }
+    }
+}
+
+/// The code is the one with which a standby of PostgreSQL ends a query: running it again is right.
+fn lost(why: SqlError) -> SqlError {
+    SqlError::new(SqlState::SERIALIZATION_FAILURE, "the follower that ran the statement could not finish it")
+        .with_detail(format!("Reason: {}.", why.message()))
+        .with_hint("The transaction might succeed if retried.")
+}

@@ -1,0 +1,66 @@
+//! What the leader keeps between the statements that it sends to followers: idle streams, and the last fence.
+
+use crate::shared::Stream;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use txn::Fence;
+
+/// Idle streams that are kept.
+const MOST_IDLE: usize = 32;
+/// How long a stream gets new statements. Then the cluster is asked again, which knows who has come and who drains.
+const STREAM_LASTS: Duration = Duration::from_secs(5);
+
+/// A stream to a follower.
+pub(crate) struct Line {
+    pub(crate) node: u64,
+    pub(crate) opened: Instant,
+    /// Never locked: the mutex lets a portal that holds it be shared between threads.
+    pub(crate) stream: Mutex<Box<dyn Stream>>,
+}
+
+/// A fence, with what was true when it was made.
+pub(crate) struct Fenced {
+    pub(crate) fence: Fence,
+    /// The version of the statistics.
+    pub(crate) statistics: u64,
+    pub(crate) made: Instant,
+}
+
+#[derive(Default)]
+pub(crate) struct Followers {
+    idle: Mutex<Vec<Line>>,
+    last: Mutex<Option<Arc<Fenced>>>,
+}
+
+impl Followers {
+    pub(crate) fn take(&self) -> Option<Line> {
+        let mut idle = self.idle.lock();
+        idle.retain(|line| line.opened.elapsed() < STREAM_LASTS);
+        idle.pop()
+    }
+
+    /// Takes back a stream whose statement has ended.
+    pub(crate) fn put(&self, line: Line) {
+        let mut idle = self.idle.lock();
+        if idle.len() < MOST_IDLE {
+            idle.push(line);
+        }
+    }
+
+    /// A follower has failed a statement: its other streams would fail theirs.
+    pub(crate) fn forget(&self, node: u64) {
+        self.idle.lock().retain(|line| line.node != node);
+    }
+
+    /// The last fence that was kept, if it is younger than `age`.
+    pub(crate) fn fence_within(&self, age: Duration) -> Option<Arc<Fenced>> {
+        self.last.lock().clone().filter(|fenced| fenced.made.elapsed() < age)
+    }
+
+    /// Keeps a fence of the snapshot that was the newest when it was made.
+    pub(crate) fn keep(&self, fenced: Arc<Fenced>) {
+        *self.last.lock() = Some(fenced);
+    }
+}

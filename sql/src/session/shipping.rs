@@ -1,0 +1,47 @@
+//! A session's queries that run on a follower.
+
+use super::lifecycle::{Session, Step};
+use super::portals::{Portal, PortalState};
+use super::statements::Prepared;
+use crate::Result;
+use crate::exec::access::{Progress, RowSink, is_for_follower};
+use crate::follower::{self, Shipment, Shipped};
+use crate::shared::Phase;
+use crate::types::Datum;
+
+impl Session {
+    /// Hands a query that has its locks to a follower. `None`: it runs here.
+    pub(super) async fn ship(
+        &mut self,
+        prepared: &Prepared,
+        params: &[Datum],
+    ) -> Result<Option<Box<Shipped>>> {
+        let (Some(plan), Some(statement)) = (&prepared.plan, &prepared.statement) else { return Ok(None) };
+        let info = self.info()?;
+        if !is_for_follower(plan, &mut self.context(&info)?)? {
+            return Ok(None);
+        }
+        let modes = self.txn.modes;
+        let is_alone = self.txn.phase == Phase::Implicit && !modes.isolation.keeps_snapshot();
+        let staleness = self.settings.live().max_staleness.filter(|_| is_alone);
+        let shipment =
+            Shipment { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
+        let shipped = self.with_context(async |cx| follower::ship(shipment, cx).await).await?;
+        Ok(shipped.map(Box::new))
+    }
+
+    /// One call of such a query; the portal keeps it while there is more.
+    pub(super) async fn run_shipped(
+        &mut self,
+        portal: &mut Portal,
+        mut shipped: Box<Shipped>,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Step> {
+        let progress = self.with_context(async |cx| shipped.run(cx, max_rows, sink).await).await?;
+        if !matches!(progress, Progress::Done(_)) {
+            portal.state = PortalState::Shipped(shipped);
+        }
+        Ok(progress.into())
+    }
+}

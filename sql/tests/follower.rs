@@ -1,0 +1,7 @@
+//! Queries on a follower (`pair`): what they answer (`answers`), which of them go there (`routes`), and what happens when
+//! one of the two ends gives up (`troubles`).
+
+mod answers;
+mod pair;
+mod routes;
+mod troubles;
