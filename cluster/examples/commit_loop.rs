@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use cluster::keys::FIRST_DATA;
-use cluster::{NoHandler, Node, NodeOptions, SystemEnv};
+use cluster::{Leader, Node, NodeOptions, SystemEnv};
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{AnyEngine, ApplyState, Engine, Space, WriteBatch};
@@ -47,7 +47,7 @@ struct Syncs {
 
 /// Something that makes a batch durable and applied.
 enum Loop {
-    Node(Arc<Node>),
+    Node(Leader),
     Parts(Sender<Request>, Arc<Syncs>),
 }
 
@@ -81,7 +81,7 @@ fn open(dir: &Path, threads: Threads) -> Loop {
     if threads == Threads::Node {
         let env = Arc::new(SystemEnv::default());
         return Loop::Node(
-            Node::start(NodeOptions::default(), engine, log, Arc::new(NoHandler), env).expect("node"),
+            Node::start(NodeOptions::default(), engine, log, env).expect("node").leader().expect("alone"),
         );
     }
     let syncs = Arc::new(Syncs::default());

@@ -5,10 +5,13 @@
 //! | 1 | a write batch (`storage::engine::batch`) | applied to the engine |
 //! | 2 | id of the new range, varint · key | the range gives its keys from `key` on to a new range |
 //!
-//! An entry without data is raft's own, made when a leader is elected. An unknown version stops the
+//! An entry without data is raft's own, made when a leader is elected; a change of the replicas is an entry of another
+//! kind, in raft's own encoding. An unknown version stops the
 //! node: skipping a command that other replicas apply would let them drift apart.
 
 use bytes::Bytes;
+use protobuf::Message as _;
+use raft::eraftpb::{ConfChangeV2, Entry, EntryType};
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, WriteBatch};
 
@@ -19,10 +22,11 @@ const SPLIT: u8 = 2;
 const NEWEST: u8 = SPLIT;
 
 /// What an entry does to its range.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Command {
     Write(WriteBatch),
     Split(Split),
+    Replicas(ConfChangeV2),
 }
 
 /// The range keeps the keys below `key`; `child` gets the others.
@@ -47,11 +51,23 @@ impl Command {
                 out.extend_from_slice(&split.key);
                 out
             }
+            Command::Replicas(_) => unreachable!("raft proposes a change of the replicas itself"),
         }
     }
 
+    pub(crate) fn of_entry(range: RangeId, entry: &Entry) -> Result<Command> {
+        let change = match entry.entry_type {
+            EntryType::EntryNormal => return Command::decode(range, &entry.data),
+            EntryType::EntryConfChangeV2 => ConfChangeV2::parse_from_bytes(&entry.data).ok(),
+            EntryType::EntryConfChange => None,
+        };
+        Ok(Command::Replicas(
+            change.ok_or(storage::Error::Malformed { what: "change of a range's replicas" })?,
+        ))
+    }
+
     /// The command of an entry; raft's own ones write nothing.
-    pub(crate) fn decode(range: RangeId, data: &Bytes) -> Result<Command> {
+    fn decode(range: RangeId, data: &Bytes) -> Result<Command> {
         match data.split_first() {
             None => Ok(Command::Write(WriteBatch::new())),
             Some((&WRITE, batch)) => Ok(Command::Write(WriteBatch::from_bytes(batch.to_vec())?)),

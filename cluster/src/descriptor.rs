@@ -9,12 +9,13 @@
 //! | span | varint, n, varint, n | lower and upper bound (user keys); an empty upper bound is open |
 //! | conf version, version | varint ×2 | epochs: of the replica set, of the span |
 //! | replicas | varint | how many follow |
-//! | replica | varint ×2, 1 | node, replica id (never used again), role: 0 voter, 1 learner |
+//! | replica | varint ×2, 1 | node, replica id (never used again), role: 0 voter, 1 learner, 2 incoming, 3 outgoing |
 
+use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 use storage::engine::batch::{get_varint, put_varint};
-use storage::engine::{RangeId, Span};
+use storage::engine::{RangeId, Span, WriteBatch};
 
-use crate::{NodeId, Result, Route};
+use crate::{NodeId, Result, Route, keys};
 
 const FORMAT: u8 = 1;
 /// Replicas a descriptor can name: bounds what a decoder allocates.
@@ -26,6 +27,10 @@ const MAX_REPLICAS: u64 = 64;
 pub enum Role {
     Voter = 0,
     Learner = 1,
+    /// While the voters change: one of the new ones only.
+    Incoming = 2,
+    /// While the voters change: one of the old ones only, and a learner afterwards.
+    Outgoing = 3,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +70,70 @@ impl Descriptor {
         let span = Span { lo: key.to_vec(), hi };
         let child = Descriptor { range: child, span, conf_version: 1, version: 1, replicas };
         Ok((self, child))
+    }
+
+    /// This range after a change of its replicas. Voters change by joint consensus only.
+    pub(crate) fn changed(mut self, change: &ConfChangeV2) -> Descriptor {
+        self.conf_version += 1;
+        for single in &change.changes {
+            let node = NodeId(single.node_id);
+            match (single.change_type, self.replicas.iter_mut().find(|replica| replica.node == node)) {
+                (ConfChangeType::AddNode, Some(replica)) => replica.role = Role::Incoming,
+                (ConfChangeType::AddLearnerNode, Some(replica)) => replica.role = Role::Outgoing,
+                (ConfChangeType::RemoveNode, _) => self.replicas.retain(|replica| replica.node != node),
+                (_, None) => {
+                    // Above the ids of a range's birth, and of all changes before.
+                    let replica = MAX_REPLICAS + self.conf_version;
+                    self.replicas.push(Replica { node, replica, role: Role::Learner });
+                }
+            }
+        }
+        for replica in self.replicas.iter_mut().filter(|_| change.leave_joint()) {
+            replica.role = match replica.role {
+                Role::Voter | Role::Incoming => Role::Voter,
+                Role::Learner | Role::Outgoing => Role::Learner,
+            };
+        }
+        self
+    }
+
+    /// The nodes that have one of these roles.
+    pub fn nodes(&self, roles: &[Role]) -> Vec<NodeId> {
+        self.replicas.iter().filter(|replica| roles.contains(&replica.role)).map(|r| r.node).collect()
+    }
+
+    /// The voters, once a change that is under way has ended.
+    pub fn voters(&self) -> Vec<NodeId> {
+        self.nodes(&[Role::Voter, Role::Incoming])
+    }
+
+    /// The voters before the change that is under way; none if there is none.
+    pub(crate) fn former_voters(&self) -> Vec<NodeId> {
+        let is_joint = !self.nodes(&[Role::Incoming, Role::Outgoing]).is_empty();
+        if is_joint { self.nodes(&[Role::Voter, Role::Outgoing]) } else { vec![] }
+    }
+
+    pub fn has_replica(&self, node: NodeId) -> bool {
+        self.replicas.iter().any(|replica| replica.node == node)
+    }
+
+    /// The replicas in raft's words.
+    pub(crate) fn conf_state(&self) -> ConfState {
+        let ids = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| node.0).collect();
+        ConfState {
+            voters: ids(self.voters()),
+            learners: ids(self.nodes(&[Role::Learner])),
+            voters_outgoing: ids(self.former_voters()),
+            learners_next: ids(self.nodes(&[Role::Outgoing])),
+            ..ConfState::default()
+        }
+    }
+
+    /// The batch that stores it.
+    pub(crate) fn stored(&self) -> WriteBatch {
+        let mut batch = WriteBatch::new();
+        keys::put(&mut batch, keys::descriptor(self.range), &self.encode());
+        batch
     }
 
     /// Names this range as it is now.
@@ -130,6 +199,8 @@ fn read_replica(rest: &mut &[u8]) -> Option<Replica> {
     let role = match role {
         0 => Role::Voter,
         1 => Role::Learner,
+        2 => Role::Incoming,
+        3 => Role::Outgoing,
         _ => return None,
     };
     Some(Replica { node, replica, role })

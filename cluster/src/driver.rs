@@ -1,48 +1,68 @@
-//! The loop of a node as a machine: fed with events, advanced step by step, no thread, no clock.
+//! The loop of a node as a machine: fed with events, advanced step by step, no thread of its own.
 //!
 //! One turn: events are stepped into their groups, what the groups want written is appended to the
 //! log (`append`), made durable by one sync for all groups, reported back; what became committed is
-//! applied to the engine as one batch (`apply`), leads are taken up (`lead`), and whoever waited is
-//! answered. `split` makes two ranges of one. `open` brings a node back: engine, log and groups are compared
-//! and the log replayed.
+//! applied to the engine as one batch (`apply`), and whoever waited is answered. `split` makes two ranges of one, `cut`
+//! lets old entries go. `open` brings a node back: engine, log and groups are compared and the log replayed.
 //!
-//! Order that must hold: log durable -> engine applied -> handler told -> proposer answered; and for
-//! dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and disk at
-//! odds: the caller ends the process and starts again from the disk. The one exception is a full
+//! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
+//! after its followers (`follow_up`) and after who they are (`replicas`); they take snapshots in (`install`). `recover` is
+//! for when most of them are lost.
+//!
+//! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler told ->
+//! proposer answered; and for dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and
+//! disk at odds: the caller ends the process and starts again from the disk. The one exception is a full
 //! device under the engine (see [`Driver::advance`]).
 //!
 //! The threads of a node (`crate::Node`) and the simulator both run this very machine.
 
 mod append;
 mod apply;
-mod lead;
+mod cut;
+mod elect;
+mod follow_up;
+mod install;
+mod office;
 mod open;
+mod recover;
+mod replicas;
 mod split;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use arc_swap::ArcSwap;
 use raft::eraftpb::Entry;
 use storage::engine::{AnyEngine, RangeId, WriteBatch};
 use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
-use crate::group::{Group, Lease, Origin, SharedLog};
+use crate::group::{Group, Lead, Origin, SharedLog};
+use crate::keys::META;
 use crate::metrics::Counters;
+use crate::snapshot::{Inbox, Marks};
 use crate::transport::{Frame, Transport};
-use crate::{Applied, Env, NodeId, ProposeError, RangeHandler, Ranges, Result, Route, Tso};
+use crate::{
+    Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, Result, Route, Term, Tso,
+};
+pub use follow_up::{Follower, Followers};
+pub use install::covers;
+use office::Office;
+pub use recover::Recovery;
 
-/// What happens to a driver from outside. `W` is what stands for the waiting proposer.
+/// What happens to a driver from outside. `W` is what stands for somebody who waits.
 pub enum Event<W> {
+    /// `term` names the lease under which the batch was validated.
     Propose {
+        term: Term,
         route: Route,
         batch: WriteBatch,
         waiter: W,
     },
     /// The range gives its keys from `key` on to the new range `child`.
     Split {
+        term: Term,
         route: Route,
         key: Vec<u8>,
         child: RangeId,
@@ -52,6 +72,37 @@ pub enum Event<W> {
     RaiseTsoLimit,
     /// A crash right now would leave each range applied up to this index.
     Durable(Vec<(RangeId, u64)>),
+    /// Time has passed: every [`TICK`](crate::limits::TICK). A node without network needs the first one only.
+    Tick,
+    Frames(NodeId, Vec<Frame>),
+    /// The node ends its lease and names a successor, if there can be one.
+    HandOver,
+    /// Answered when this node has applied as far as these marks of another one, and the handler has heard of it.
+    Reach {
+        marks: Marks,
+        waiter: W,
+    },
+    /// A snapshot lies in the inbox. Refused when it would take back what this node has applied.
+    Install {
+        marks: Marks,
+        waiter: W,
+    },
+    /// What became of `Transport::send_snapshot`.
+    SnapshotSent {
+        to: NodeId,
+        installed: bool,
+    },
+}
+
+impl<W> Event<W> {
+    /// Whoever waits for it.
+    pub fn into_waiter(self) -> Option<W> {
+        match self {
+            Event::Propose { waiter, .. } | Event::Split { waiter, .. } => Some(waiter),
+            Event::Reach { waiter, .. } | Event::Install { waiter, .. } => Some(waiter),
+            _ => None,
+        }
+    }
 }
 
 /// What the last call of `advance` did.
@@ -78,19 +129,52 @@ pub enum PlantedBug {
     CutToApplied,
     /// Proposers are answered when their entry is appended.
     AnswerBeforeSync,
+    /// Votes and acknowledgements leave before the sync.
+    AckBeforeSync,
+    /// Batches that name files of the leader are replicated.
+    FilesByName,
+    /// A proposal is taken whichever lease it was validated under.
+    TermUnchecked,
+    /// A lease stays valid without promises.
+    LeaseNeverLapses,
+    /// A node votes at once after its start.
+    RestartForgetsPromise,
+    /// Entries go to the followers before the leader's log has had room for them.
+    SentBeforeRefused,
 }
 
 /// What a driver is made of.
 pub struct Parts {
+    /// Node 1 founds a cluster on an empty disk; any other is blank there, and waits for a snapshot.
     pub node: NodeId,
     pub engine: Arc<AnyEngine>,
     pub log: RaftLog,
     pub handler: Arc<dyn RangeHandler>,
     pub env: Arc<dyn Env>,
     pub tso: Arc<Tso>,
-    pub transport: Box<dyn Transport>,
+    /// `None`: the node is alone.
+    pub network: Option<Network>,
     /// Always `None` outside tests.
     pub planted: Option<PlantedBug>,
+}
+
+/// What a node needs to be one of several.
+#[derive(Clone)]
+pub struct Network {
+    pub transport: Arc<dyn Transport>,
+    pub inbox: Inbox,
+    /// A voter that has been silent for so long loses its vote to a spare node.
+    pub replace_after: Duration,
+}
+
+/// What the loop lets everybody see.
+pub struct Shared {
+    pub ranges: Ranges,
+    pub members: Members,
+    pub liveness: Liveness,
+    /// Empty unless this node leads.
+    pub followers: ArcSwap<Followers>,
+    pub(crate) counters: Counters,
 }
 
 /// See the module.
@@ -101,65 +185,107 @@ pub struct Driver<W> {
     handler: Arc<dyn RangeHandler>,
     env: Arc<dyn Env>,
     tso: Arc<Tso>,
-    transport: Box<dyn Transport>,
+    network: Option<Network>,
+    shared: Arc<Shared>,
     groups: BTreeMap<RangeId, Group<W>>,
-    ranges: Arc<Ranges>,
-    counters: Arc<Counters>,
-    /// Groups that may have something to do.
-    dirty: Vec<RangeId>,
-    task: append::Task,
-    /// Groups with something in what was appended last.
-    written: Vec<RangeId>,
-    sync_due: bool,
-    commits: Vec<(RangeId, Entry)>,
-    /// What was found while applying was tried and the engine was full: not looked up twice.
-    turn: Vec<apply::Committed<W>>,
+    office: Office,
+    timers: elect::Timers,
+    /// Snapshots on their way to followers, or just arrived there.
+    transfers: BTreeMap<NodeId, follow_up::Transfer>,
+    work: Work<W>,
     answers: Vec<(W, Result<Applied, ProposeError>)>,
-    /// How far the engine is durable, to be passed on to the log.
-    durable: Vec<(RangeId, u64)>,
     /// Set while the log's device is full: proposals are refused until then.
     full_until: Option<Duration>,
     applied_bytes: u64,
     planted: Option<PlantedBug>,
 }
 
+/// What `advance` has to do.
+struct Work<W> {
+    /// Groups that may have something to do.
+    dirty: Vec<RangeId>,
+    task: append::Task,
+    /// What was appended last, until it is synced.
+    unsynced: Option<append::Task>,
+    commits: VecDeque<(RangeId, Entry)>,
+    /// What was found while applying was tried and the engine was full: not looked up twice.
+    turn: Vec<apply::Committed<W>>,
+    /// How far the engine is durable, to be passed on to the log.
+    durable: Vec<(RangeId, u64)>,
+    install: Option<install::Install<W>>,
+    reaches: Vec<follow_up::Reach<W>>,
+    /// An event has shown that the node must not go on.
+    fault: Option<crate::Error>,
+}
+
+impl<W> Default for Work<W> {
+    fn default() -> Work<W> {
+        Work {
+            dirty: vec![],
+            task: append::Task::default(),
+            unsynced: None,
+            commits: VecDeque::new(),
+            turn: vec![],
+            durable: vec![],
+            install: None,
+            reaches: vec![],
+            fault: None,
+        }
+    }
+}
+
 impl<W> Driver<W> {
     /// Steps one event. Nothing is written before `advance`.
     pub fn step(&mut self, event: Event<W>) {
         match event {
-            Event::Propose { route, batch, waiter } => {
-                self.propose(route, Command::Write(batch), Origin::Client(waiter));
+            Event::Propose { term, route, batch, waiter } => {
+                self.offer(term, route, Command::Write(batch), waiter)
             }
-            Event::Split { route, key, child, waiter } => {
-                let command = Command::Split(Split { key, child });
-                self.propose(route, command, Origin::Client(waiter));
+            Event::Split { term, route, key, child, waiter } => {
+                self.offer(term, route, Command::Split(Split { key, child }), waiter);
             }
             Event::RaiseTsoLimit => self.raise_tso_limit(),
-            Event::Durable(ranges) => self.durable = ranges,
+            Event::Durable(ranges) => self.work.durable = ranges,
+            Event::Tick => self.tick(),
+            Event::Frames(from, frames) => frames.into_iter().for_each(|frame| self.receive(from, frame)),
+            Event::HandOver => self.hand_over(),
+            Event::Reach { marks, waiter } => self.reach(marks, waiter),
+            Event::Install { marks, waiter } => self.offer_snapshot(marks, waiter),
+            Event::SnapshotSent { to, installed } => self.snapshot_sent(to, installed),
         }
     }
 
     /// Does the next thing that is due. After an error the machine must be thrown away, except after
     /// `DiskFull`, which comes from the engine alone: `advance` may then be called again later.
     pub fn advance(&mut self) -> Result<Step> {
-        if !self.durable.is_empty() {
+        if let Some(fault) = self.work.fault.take() {
+            return Err(fault);
+        }
+        if !self.work.durable.is_empty() && self.work.install.is_none() {
             self.cut_log()?;
         }
-        if self.sync_due {
+        if self.work.unsynced.is_some() {
             self.sync()?;
             return Ok(Step::Synced);
         }
+        if self.work.install.is_some() && self.work.turn.is_empty() {
+            self.install()?;
+            return Ok(Step::Applied);
+        }
         loop {
             self.collect();
-            // Before the next append, so that all that is in the log is applied when one is refused.
-            if !self.commits.is_empty() || !self.turn.is_empty() {
+            // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
+            let acknowledges = self.work.task.must_sync() && matches!(self.office, Office::Following);
+            if !self.work.turn.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;
                 return Ok(Step::Applied);
             }
-            if self.task.must_sync() {
+            if self.work.task.must_sync() {
                 return self.append();
             }
-            if self.dirty.is_empty() {
+            self.pass_task();
+            self.check_reaches();
+            if self.work.dirty.is_empty() {
                 return Ok(Step::Idle);
             }
         }
@@ -170,19 +296,9 @@ impl<W> Driver<W> {
         std::mem::take(&mut self.answers)
     }
 
-    /// Whether this node may serve every range it holds.
-    pub fn leads_all(&self) -> bool {
-        self.groups.values().all(|g| g.lease == Lease::Held)
-    }
-
     /// Bytes applied since this was asked last.
     pub fn take_applied_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.applied_bytes)
-    }
-
-    /// Whether old log segments are kept only because the engine is not durable up to them.
-    pub fn log_pressure(&self) -> bool {
-        !self.log.lock().pressure().is_empty()
     }
 
     /// How far each range is applied.
@@ -190,29 +306,44 @@ impl<W> Driver<W> {
         self.groups.iter().map(|(range, g)| (*range, g.applied_index())).collect()
     }
 
-    /// The ranges of this node.
-    pub fn ranges(&self) -> Arc<Ranges> {
-        self.ranges.clone()
+    /// The groups that this node leads, each with its raft term.
+    pub fn leads(&self) -> Vec<(RangeId, u64)> {
+        self.groups.iter().filter(|(_, g)| g.leads()).map(|(range, g)| (*range, g.term())).collect()
     }
 
-    pub(crate) fn counters(&self) -> Arc<Counters> {
-        self.counters.clone()
+    pub fn shared(&self) -> &Arc<Shared> {
+        &self.shared
     }
 
-    fn propose(&mut self, route: Route, command: Command, origin: Origin<W>) {
-        let client = matches!(origin, Origin::Client(_));
-        let refused = if self.is_full() {
-            Err((origin, ProposeError::DiskFull))
-        } else if !self.is_current(route) {
-            Err((origin, ProposeError::RangeChanged))
-        } else {
-            match self.groups.get_mut(&route.range) {
-                Some(group) if !client || group.lease == Lease::Held => group.propose(command, origin),
-                _ => Err((origin, ProposeError::NotLeader)),
+    /// A proposal from above.
+    fn offer(&mut self, term: Term, route: Route, command: Command, waiter: W) {
+        let any_term = self.planted == Some(PlantedBug::TermUnchecked);
+        let names_files = matches!(&command, Command::Write(batch) if batch.is_load())
+            && self.planted != Some(PlantedBug::FilesByName);
+        let refused = match self.groups.get(&route.range).map(|group| group.lead) {
+            _ if !self.lease().is_some_and(|lease| any_term || lease.term() == term) => {
+                ProposeError::LeadLost
             }
+            _ if names_files && self.network.is_some() => ProposeError::LocalFiles,
+            _ if !self.is_current(route) => ProposeError::RangeChanged,
+            Some(Lead::Served) => {
+                return self.propose(route.range, command, Origin::Client(waiter));
+            }
+            _ if self.is_full() => ProposeError::DiskFull,
+            _ => ProposeError::NotLeader,
         };
-        match refused {
-            Ok(()) => self.touch(route.range),
+        self.answer(Origin::Client(waiter), Err(refused));
+    }
+
+    fn propose(&mut self, range: RangeId, command: Command, origin: Origin<W>) {
+        let is_full = self.is_full();
+        let proposed = match self.groups.get_mut(&range) {
+            _ if is_full => Err((origin, ProposeError::DiskFull)),
+            Some(group) => group.propose(command, origin),
+            None => Err((origin, ProposeError::NotLeader)),
+        };
+        match proposed {
+            Ok(()) => self.touch(range),
             Err((origin, error)) => self.answer(origin, Err(error)),
         }
     }
@@ -220,18 +351,19 @@ impl<W> Driver<W> {
     /// Whether the keys of a proposal are where its proposer found them, and will be when it is applied.
     fn is_current(&self, route: Route) -> bool {
         let Some(version) = route.version else { return true };
-        let unchanged = self.ranges.get(route.range).is_some_and(|d| d.version == version);
+        let unchanged = self.shared.ranges.get(route.range).is_some_and(|d| d.version == version);
         unchanged && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting())
     }
 
     fn answer(&mut self, origin: Origin<W>, result: Result<Applied, ProposeError>) {
         match origin {
             Origin::Client(waiter) => self.answers.push((waiter, result)),
-            Origin::TsoLimit(_) if result.is_err() => self.tso.refused(),
-            Origin::TsoLimit(_) | Origin::Opening { .. } => {}
+            _ if result.is_ok() => {}
+            Origin::TsoLimit(_) => self.tso.refused(),
+            Origin::Descriptor | Origin::Opening { .. } => self.resign(None),
         }
         if result.is_err() {
-            Counters::add(&self.counters.refused, 1);
+            Counters::add(&self.shared.counters.refused, 1);
         }
     }
 
@@ -239,27 +371,33 @@ impl<W> Driver<W> {
     fn touch(&mut self, range: RangeId) {
         let Some(group) = self.groups.get_mut(&range) else { return };
         if !std::mem::replace(&mut group.queued, true) {
-            self.dirty.push(range);
+            self.work.dirty.push(range);
         }
+    }
+
+    /// Does something to a group, which may then have work.
+    fn with_group(&mut self, range: RangeId, act: impl FnOnce(&mut Group<W>)) {
+        if let Some(group) = self.groups.get_mut(&range) {
+            act(group);
+            self.touch(range);
+        }
+    }
+
+    /// The ranges whose groups are like this.
+    fn ranges_where(&self, like: impl Fn(&Group<W>) -> bool) -> Vec<RangeId> {
+        self.groups.iter().filter(|(_, group)| like(group)).map(|(range, _)| *range).collect()
+    }
+
+    /// Whether no other node holds anything: nobody else can come to lead.
+    fn is_alone(&self) -> bool {
+        self.groups.contains_key(&META) && self.groups.values().all(Group::is_alone)
     }
 
     fn is_full(&mut self) -> bool {
         let full = self.full_until.is_some_and(|until| self.env.mono() < until);
-        if !full && self.full_until.take().is_some() {
-            self.campaign_all();
+        if !full && self.full_until.take().is_some() && self.is_alone() {
+            self.campaign_alone();
         }
         full
     }
-
-    fn send(&mut self, range: RangeId, messages: Vec<raft::eraftpb::Message>) {
-        for message in messages {
-            let to = NodeId(message.to);
-            // A full queue drops the message; raft sends it again.
-            let _ = self.transport.send(to, Frame { range, message });
-        }
-    }
-}
-
-fn share(log: RaftLog) -> SharedLog {
-    Arc::new(Mutex::new(log))
 }

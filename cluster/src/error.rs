@@ -18,6 +18,16 @@ pub enum Error {
     /// Log and engine of a range do not belong together.
     #[error("raft group {}: {what}; restore the node from its replicas or a backup", range.0)]
     Mismatch { range: RangeId, what: String },
+    #[error(
+        "this data directory is a member of a cluster: start it with --rpc-addr, or see phantomdb recover"
+    )]
+    NotAlone,
+    /// The node has lost entries that it had acknowledged: its vote would be false.
+    #[error(
+        "raft group {}: this data directory is older than what the node has acknowledged; remove it and join again",
+        range.0
+    )]
+    Stale { range: RangeId },
     /// An entry or descriptor was written by a newer version of the program.
     #[error("raft group {} holds a command of version {found}, this version of phantomdb knows {supported}", range.0)]
     NewerCommand { range: RangeId, found: u8, supported: u8 },
@@ -57,9 +67,18 @@ impl Error {
 /// variant the batch has not been and will not be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// This node does not lead the range.
+    /// This node does not lead the range, or not yet.
     #[error("not the leader of the range")]
     NotLeader,
+    /// The lease under which the batch was validated is over: it must not be offered again.
+    #[error("this node has lost the lead")]
+    LeadLost,
+    /// The batch names files, which only this node has, and the range has other replicas.
+    #[error("files cannot be loaded into a range that is replicated")]
+    LocalFiles,
+    /// The node has not come as far as somebody waits for.
+    #[error("this node is behind")]
+    Behind,
     /// The range has split, or is about to, since the proposer looked up its keys: look again.
     #[error("the range has other bounds now")]
     RangeChanged,

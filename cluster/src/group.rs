@@ -1,16 +1,18 @@
-//! One raft group on this node: the raft state machine, who waits for its entries, and its lease.
+//! One raft group on this node: the raft state machine, and who waits for its entries.
 //!
-//! A group is a pure machine. `propose` and `campaign` step it; `collect` moves what it wants done
-//! (entries to write, hard state, committed entries) into the driver's task; `persisted` and
-//! `applied` tell it that the driver has done so. It is never ticked: with one voter nothing is
-//! timed, and a group that nobody speaks to costs nothing.
+//! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done
+//! (entries to write, hard state, committed entries, messages) into the driver's task; `persisted` and
+//! `applied` tell it that the driver has done so. It is never ticked: the driver says when to stand for election
+//! (`ballot`) and when to look after followers (`followers`), and a group that nobody speaks to costs nothing.
 
+mod ballot;
+mod followers;
 mod logger;
 mod store;
 
 use std::collections::VecDeque;
 
-use raft::eraftpb::{Entry, HardState, Message};
+use raft::eraftpb::{Entry, EntryType, HardState, Message};
 use raft::{Config, RawNode, StateRole};
 use storage::Ts;
 use storage::engine::RangeId;
@@ -19,13 +21,15 @@ use crate::command::Command;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMITTED_BYTES, MAX_QUEUED_BYTES};
 use crate::{Error, NodeId, ProposeError, Result};
 
-pub(crate) use store::{GroupLog, SharedLog, from_raft};
+use ballot::Candidacy;
+pub(crate) use store::{GroupLog, SharedLog, from_raft, to_raft};
 
 /// Ticks are required by the library's configuration; nothing ticks.
 const ELECTION_TICKS: usize = 10;
 /// Append messages in flight to one follower.
 const MAX_INFLIGHT: usize = 64;
-const MAX_APPEND_BYTES: u64 = 1 << 20;
+/// Together they bound what the loop reads from its disk at once for a follower that catches up.
+const MAX_APPEND_BYTES: u64 = 128 << 10;
 
 /// Who waits for an entry of this group.
 #[derive(Debug)]
@@ -34,17 +38,10 @@ pub(crate) enum Origin<W> {
     Client(W),
     /// The loop itself moves the limit of the timestamp oracle to this value.
     TsoLimit(Ts),
-    /// The loop itself makes the range ready to be led.
-    Opening { tso: Option<TsoOpening> },
-}
-
-/// How the timestamp oracle begins with a new lead of the meta group.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TsoOpening {
-    /// The limit found in the engine: everything below may have been given out.
-    pub(crate) stored: Ts,
-    /// The limit that is replicated with the opening.
-    pub(crate) limit: Ts,
+    /// The loop itself gives a range its first descriptor.
+    Descriptor,
+    /// The loop itself begins a lease: every timestamp below `stored` may have been given out, `limit` is the new bound.
+    Opening { stored: Ts, limit: Ts },
 }
 
 /// A proposal on its way through the log. The command stays at hand so that applying it needs no
@@ -58,20 +55,21 @@ pub(crate) struct Waiting<W> {
 
 /// How far this node has come with leading the range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lease {
+pub(crate) enum Lead {
     /// Not leader, or the first entry of the term is not applied yet.
     None,
-    /// Everything before this lead is applied; the descriptor (and for the meta group the limit of
-    /// the timestamp oracle) is on its way.
-    Opening,
-    /// Only the floor from the timestamp oracle is missing.
-    AwaitsFloor,
-    Held,
+    /// Everything before this lead is applied.
+    Begun,
+    /// It takes the proposals of the node's lease.
+    Served,
 }
 
 pub(crate) struct Group<W> {
     pub(crate) range: RangeId,
-    pub(crate) lease: Lease,
+    pub(crate) lead: Lead,
+    /// Every replica holds the log up to here, as the leader said last.
+    pub(crate) kept: u64,
+    candidacy: Candidacy,
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
     raw: RawNode<GroupLog>,
@@ -89,7 +87,10 @@ pub(crate) struct Collected {
     pub(crate) hard_state: Option<HardState>,
     pub(crate) must_sync: bool,
     pub(crate) committed: Vec<Entry>,
-    pub(crate) messages: Vec<Message>,
+    /// A leader's: they may leave before its own sync.
+    pub(crate) early: Vec<Message>,
+    /// Votes and acknowledgements: they leave when what they speak of is durable.
+    pub(crate) late: Vec<Message>,
 }
 
 impl<W> Group<W> {
@@ -105,6 +106,8 @@ impl<W> Group<W> {
             max_inflight_msgs: MAX_INFLIGHT,
             pre_vote: true,
             check_quorum: false,
+            // Followers learn of a commit with the next entry, or the next look at them.
+            skip_bcast_commit: true,
             max_uncommitted_size: 2 * (MAX_QUEUED_BYTES as u64 + MAX_BATCH_BYTES as u64),
             max_committed_size_per_ready: MAX_COMMITTED_BYTES,
             ..Config::default()
@@ -113,7 +116,9 @@ impl<W> Group<W> {
             .map_err(|e| Error::Raft { range, what: e.to_string() })?;
         Ok(Group {
             range,
-            lease: Lease::None,
+            lead: Lead::None,
+            kept: 0,
+            candidacy: Candidacy::default(),
             queued: false,
             raw,
             splitting: false,
@@ -126,8 +131,17 @@ impl<W> Group<W> {
         self.raw.raft.state == StateRole::Leader
     }
 
-    pub(crate) fn campaign(&mut self) -> Result<()> {
-        self.raw.campaign().map_err(|e| Error::Raft { range: self.range, what: e.to_string() })
+    pub(crate) fn term(&self) -> u64 {
+        self.raw.raft.term
+    }
+
+    pub(crate) fn last_index(&self) -> u64 {
+        self.raw.raft.raft_log.last_index()
+    }
+
+    /// An entry is known to be committed: if the log has it, it will be applied.
+    pub(crate) fn commit_to(&mut self, index: u64, term: u64) -> bool {
+        !self.leads() && self.raw.raft.raft_log.maybe_commit(index, term)
     }
 
     /// Puts a command into the log; gives the origin back when the group takes none.
@@ -159,18 +173,18 @@ impl<W> Group<W> {
 
     /// Takes what raft wants done. Entries are readable through the group's log from here on.
     pub(crate) fn collect(&mut self) -> Option<Collected> {
+        self.raw.mut_store().end_turn();
         if !self.raw.has_ready() {
             return None;
         }
         let mut ready = self.raw.ready();
-        let mut messages = ready.take_messages();
-        messages.append(&mut ready.take_persisted_messages());
         let collected = Collected {
             hard_state: ready.hs().cloned(),
             must_sync: ready.must_sync(),
             committed: ready.take_committed_entries(),
             entries: ready.take_entries(),
-            messages,
+            early: ready.take_messages(),
+            late: ready.take_persisted_messages(),
         };
         self.unpersisted = Some(ready.number());
         self.raw.mut_store().extend(&collected.entries);
@@ -209,9 +223,10 @@ impl<W> Group<W> {
         self.raw.has_ready()
     }
 
-    /// Gives up everyone who waits: the lead is gone.
-    pub(crate) fn abandon(&mut self) -> impl Iterator<Item = Origin<W>> + use<'_, W> {
-        self.waiting.drain(..).map(|w| w.origin)
+    /// Gives up everyone who waits, each with the index of its entry: the lead is gone.
+    pub(crate) fn abandon(&mut self) -> Vec<(u64, Origin<W>)> {
+        self.splitting = false;
+        self.waiting.drain(..).map(|w| (w.index, w.origin)).collect()
     }
 
     /// The engine holds everything up to `index`.
@@ -222,7 +237,8 @@ impl<W> Group<W> {
 
     /// Whether `entry` is the one raft made when this lead began.
     pub(crate) fn begins_lead(&self, entry: &Entry) -> bool {
-        entry.data.is_empty() && self.leads() && entry.term == self.raw.raft.term
+        let is_empty = entry.entry_type == EntryType::EntryNormal && entry.data.is_empty();
+        is_empty && self.leads() && entry.term == self.raw.raft.term
     }
 
     /// The log has dropped entries.

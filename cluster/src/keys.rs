@@ -6,7 +6,7 @@
 //! | `0x02 · range u64 BE · 0x80..` | left to the layer above (transaction records) |
 //! | `0x02 · 1 u64 BE · 0x10` | limit of the timestamp oracle, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x11 · name` | next id of an allocator, u64 BE |
-//! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a registered node |
+//! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a node (`members`) |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -60,6 +60,17 @@ pub(crate) fn node(id: NodeId) -> Vec<u8> {
     let mut key = range_local(META, NODE);
     key.extend_from_slice(&id.0.to_be_bytes());
     key
+}
+
+/// The records of all nodes.
+pub(crate) fn nodes() -> Span {
+    Span { lo: range_local(META, NODE), hi: range_local(META, NODE + 1) }
+}
+
+/// The node whose record a key of the engine names.
+pub(crate) fn node_of(key: &[u8]) -> Option<NodeId> {
+    let rest = key.strip_prefix(&range_local(META, NODE)[..])?;
+    Some(NodeId(u64::from_be_bytes(*rest.first_chunk()?)))
 }
 
 /// The range that a range-local key belongs to; `None` for other keys.

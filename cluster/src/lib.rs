@@ -1,24 +1,27 @@
 //! Ranges, their raft groups, and the node that runs them. No SQL, no transactions.
 //!
-//! The way of one batch through a node:
-//! 1. `Node::propose` (`node`) puts it into the mailbox (`node::mailbox`) and answers a future; the
+//! The way of one batch through the cluster:
+//! 1. `Leader::propose` (`node::leader`) puts it into the mailbox (`node::mailbox`) and answers a future; the
 //!    caller never waits for a disk.
 //! 2. The loop thread (`node::threads`) takes everything that has come since its last turn and feeds
 //!    it to the [`driver::Driver`], the machine that the simulator drives as well.
 //! 3. The range's raft group (`group`) gives the batch its place in the log; one append and one sync
-//!    make this turn's entries of all groups durable (`driver::append`).
-//! 4. What is committed is applied to the engine as one batch, together with the applied index
+//!    make this turn's entries of all groups durable (`driver::append`). Meanwhile they travel (`transport`, `net`) to the
+//!    other nodes, whose loops do the same and acknowledge after their sync.
+//! 4. What a majority holds is applied to the engine as one batch, together with the applied index
 //!    (`driver::apply`); then the [`RangeHandler`] hears of it; then the proposer wakes.
 //! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable now and then; only up to
-//!    there is the log cut.
+//!    there is the log cut. A node that lacks what was cut gets a `snapshot`.
 //!
-//! Range 1 is the meta group: node registry, id allocators (`node::ids`) and the limit of the
+//! Every node holds every range, and one node leads them all under one `lease`, which rests on the promises of the others
+//! (`liveness`). `members` are the nodes, `placement` says which of them vote.
+//!
+//! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the
 //! timestamp oracle (`tso`). Range 2 is the first range of tables. What belongs to a range itself is
 //! replicated under `keys`; its `descriptor` tells its span and replicas. `ranges` finds the range of a key;
-//! ranges of tables split (`driver::split`, at a key that `split` chooses). `env` is the clock,
-//! `transport` the way to other nodes, `limits` every bound.
+//! ranges of tables split (`driver::split`, at a key that `split` chooses). `env` is the clock, `limits` every bound.
 //!
-//! Locks, in order: the log (loop thread only), mailbox. None is held across a wait.
+//! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
 pub mod descriptor;
 pub mod driver;
@@ -26,15 +29,21 @@ pub mod env;
 pub mod error;
 pub mod handler;
 pub mod keys;
+pub mod lease;
 pub mod limits;
+pub mod liveness;
+pub mod members;
 pub mod metrics;
+pub mod net;
 pub mod node;
 pub mod ranges;
+pub mod snapshot;
 pub mod transport;
 pub mod tso;
 
 mod command;
 mod group;
+mod placement;
 mod split;
 
 use storage::engine::RangeId;
@@ -43,15 +52,22 @@ pub use descriptor::Descriptor;
 pub use env::{Env, SystemEnv};
 pub use error::{Error, ProposeError, Result};
 pub use handler::{NoHandler, RangeHandler};
+pub use lease::{Lease, Seat, Term};
+pub use liveness::Liveness;
+pub use members::Members;
 pub use metrics::NodeMetrics;
-pub use node::{Node, NodeOptions, Proposal};
+pub use node::{Leader, Node, NodeOptions, NodeStatus, Proposal};
 pub use ranges::{Ranges, Route, Spread};
-pub use transport::{Frame, LocalTransport, Transport};
 pub use tso::Tso;
 
-/// A node of the cluster; never zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// A node of the cluster; never zero, and never given twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct NodeId(pub u64);
+
+impl NodeId {
+    /// The node that a cluster begins with.
+    pub const FOUNDER: NodeId = NodeId(1);
+}
 
 /// Where a batch stands in the log of its range. The engine holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -33,3 +33,50 @@ pub const ENGINE_FULL_PAUSE: Duration = Duration::from_millis(200);
 pub const LOG_FULL_PAUSE: Duration = Duration::from_millis(200);
 /// Quiet time after which the last record of the log is sealed.
 pub const SEAL_AFTER: Duration = Duration::from_millis(20);
+
+/// How often loop and liveness of a node with a network look at the clock: the grain of all times below.
+pub const TICK: Duration = Duration::from_millis(20);
+/// How often a leader asks for promises, and looks after followers that are behind.
+pub const BEAT_EVERY: Duration = Duration::from_millis(100);
+/// How long a node that has answered a beat votes for nobody: what a failover takes at least.
+pub const PROMISE: Duration = Duration::from_millis(500);
+/// How long the leader relies on that: seven eighths, for clocks that differ in rate.
+pub const PROMISE_COUNTED: Duration = Duration::from_micros(437_500);
+/// A leader whose lease has not been valid for so long gives up. Until then its clients wait.
+pub const LAPSE: Duration = Duration::from_secs(1);
+/// A leader whose disk has not answered for so long stops beating.
+pub const SYNC_STALL: Duration = Duration::from_millis(250);
+/// A node whose loop has been in one turn for so long counts as dead: above what the engine stalls under load.
+pub const TURN_STALL: Duration = Duration::from_secs(10);
+/// A node that has not been heard for so long is not live.
+pub const SILENCE: Duration = Duration::from_secs(1);
+/// Time between the candidacies of two ranks: above what an election takes.
+pub const RANK_DELAY: Duration = Duration::from_millis(80);
+/// Pause before a candidate that nobody has answered asks again. Asking writes nothing.
+pub const ASK_AGAIN: Duration = Duration::from_millis(40);
+/// How long a node that has voted leaves the election alone; doubled with each that fails, up to three times.
+pub const ELECTION: Duration = Duration::from_millis(250);
+/// How much later a node stands that had better not lead: it drains, or has just given up.
+pub const RELUCTANCE: Duration = Duration::from_millis(600);
+/// For how long a node that has given up is reluctant.
+pub const RELUCTANT_FOR: Duration = Duration::from_secs(5);
+/// The leader of the meta group gives up when it has not won all ranges by then.
+pub const GATHER_LIMIT: Duration = Duration::from_secs(2);
+/// How long a leader that hands over waits for a follower to hold all of its log.
+pub const HAND_OVER_LIMIT: Duration = Duration::from_millis(500);
+/// Pause between two snapshots for one node.
+pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
+/// Bytes of one piece of a snapshot, in memory and on the wire.
+pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
+/// How long somebody waits for a node to have applied up to given marks.
+pub const REACH_LIMIT: Duration = Duration::from_secs(2);
+/// Entries that a follower may lack and still count as caught up: a second of heavy load.
+pub const CAUGHT_UP_ENTRIES: u64 = 10_000;
+/// Bytes of log that are kept for a follower that lives. For one that does not, the log's own size is the bound.
+pub const MAX_KEPT_BYTES: u64 = 4 << 30;
+/// Bytes of frames that wait to go to one node, and that wait for this node's loop: three of the largest entries.
+pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
+/// Nodes of a cluster, without the removed ones.
+pub const MAX_MEMBERS: usize = 32;
+/// A voter that has not been heard for so long loses its vote to a spare node, unless the node is told otherwise.
+pub const REPLACE_AFTER: Duration = Duration::from_secs(60);

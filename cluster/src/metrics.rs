@@ -25,6 +25,12 @@ pub struct NodeMetrics {
     pub apply_nanos: u64,
     /// Bytes proposed and not yet applied.
     pub queued_bytes: u64,
+    /// Elections of the meta group in which this node was a candidate.
+    pub elections: u64,
+    /// Leases that this node has begun.
+    pub leases: u64,
+    pub snapshots_sent: u64,
+    pub snapshots_installed: u64,
 }
 
 #[derive(Debug, Default)]
@@ -39,6 +45,10 @@ pub(crate) struct Counters {
     pub(crate) turn_nanos: AtomicU64,
     pub(crate) sync_nanos: AtomicU64,
     pub(crate) apply_nanos: AtomicU64,
+    pub(crate) elections: AtomicU64,
+    pub(crate) leases: AtomicU64,
+    pub(crate) snapshots_sent: AtomicU64,
+    pub(crate) snapshots_installed: AtomicU64,
 }
 
 impl Counters {
@@ -60,6 +70,10 @@ impl Counters {
             sync_nanos: get(&self.sync_nanos),
             apply_nanos: get(&self.apply_nanos),
             queued_bytes,
+            elections: get(&self.elections),
+            leases: get(&self.leases),
+            snapshots_sent: get(&self.snapshots_sent),
+            snapshots_installed: get(&self.snapshots_installed),
         }
     }
 }

@@ -2,189 +2,203 @@
 //!
 //! Two threads: the loop (`threads`), which alone touches driver, log and raft groups, and the
 //! checkpointer (`checkpoint`), which makes the engine durable in the background. Everyone else
-//! talks to the loop through the `mailbox`. An error or panic of either thread ends the process: what
-//! is on the disk is right, what is in memory may not be.
+//! talks to the loop through the `mailbox`; proposals come from the `leader`. An error or panic of either thread ends the
+//! process: what is on the disk is right, what is in memory may not be.
 
 mod checkpoint;
 mod ids;
+mod leader;
 mod mailbox;
+mod status;
 mod threads;
 
 use std::future::Future;
-use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
 use storage::log::RaftLog;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
-use crate::driver::{Driver, Event, Parts};
-use crate::metrics::Counters;
+use crate::driver::{Driver, Event, Followers, Network, Parts, Shared};
+use crate::snapshot::Marks;
+use crate::transport::{Frame, Full};
 use crate::{
-    Applied, Env, Error, LocalTransport, NodeId, NodeMetrics, ProposeError, RangeHandler, Ranges, Result,
-    Route, Tso, keys, split,
+    Applied, Env, Error, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError, RangeHandler,
+    Ranges, Result, Seat, Tso,
 };
 use checkpoint::Checkpointer;
+pub use leader::Leader;
 use mailbox::{Mailbox, Ticket};
+pub use status::NodeStatus;
 
 /// What a node needs to know of itself.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct NodeOptions {
     pub node_id: NodeId,
     /// Applied bytes after which the engine is checkpointed and the log cut.
     pub checkpoint_bytes: u64,
+    /// `None`: it is alone.
+    pub network: Option<Network>,
 }
 
 impl Default for NodeOptions {
     fn default() -> NodeOptions {
-        NodeOptions { node_id: NodeId(1), checkpoint_bytes: crate::limits::CHECKPOINT_BYTES }
+        NodeOptions {
+            node_id: NodeId::FOUNDER,
+            checkpoint_bytes: crate::limits::CHECKPOINT_BYTES,
+            network: None,
+        }
     }
 }
 
 /// A running node. Dropping it without [`Node::shutdown`] stops the threads and leaves the engine as
 /// a crash would: the next start replays the log.
 pub struct Node {
+    id: NodeId,
+    has_network: bool,
     engine: Arc<AnyEngine>,
     tso: Arc<Tso>,
     mailbox: Arc<Mailbox>,
-    counters: Arc<Counters>,
-    ranges: Arc<Ranges>,
+    shared: Arc<Shared>,
+    handler: Arc<Switch>,
     ids: ids::Allocators,
     threads: Mutex<Option<threads::Threads>>,
 }
 
+/// The handler of now: the layer above is made anew when the node's part changes.
+struct Switch(ArcSwap<Arc<dyn RangeHandler>>);
+
+impl RangeHandler for Switch {
+    fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
+        self.0.load().applied(range, index, batch);
+    }
+
+    fn replaced(&self) {
+        self.0.load().replaced();
+    }
+}
+
 impl Node {
-    /// Opens what the disk holds (or begins with two empty ranges), replays the log, wins the elections
-    /// of its one-voter groups and starts the threads. Every range is led when it returns, and the
-    /// handler has heard so. Blocks: replay reads up to a gigabyte of log.
+    /// Opens what the disk holds, replays the log and starts the threads. A node that is the only voter leads when it
+    /// returns. Blocks: replay reads up to a gigabyte of log.
     pub fn start(
         options: NodeOptions,
         engine: Arc<AnyEngine>,
         log: RaftLog,
-        handler: Arc<dyn RangeHandler>,
         env: Arc<dyn Env>,
     ) -> Result<Arc<Node>> {
-        let mailbox = Arc::new(Mailbox::default());
+        let NodeOptions { node_id: id, checkpoint_bytes, network } = options;
+        let (mailbox, has_network) = (Arc::new(Mailbox::default()), network.is_some());
         let bell = Arc::clone(&mailbox);
         let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
+        let handler = Arc::new(Switch(ArcSwap::from_pointee(Arc::new(NoHandler))));
         let mut driver = Driver::open(Parts {
-            node: options.node_id,
+            node: id,
             engine: Arc::clone(&engine),
             log,
-            handler,
+            handler: handler.clone(),
             env: Arc::clone(&env),
             tso: Arc::clone(&tso),
-            transport: Box::new(LocalTransport),
+            network,
             planted: None,
         })?;
-        threads::lead(&mut driver)?;
-        let counters = driver.counters();
-        let ranges = driver.ranges();
-        let checkpointer = Arc::new(Checkpointer::new(
-            Arc::clone(&engine),
-            Arc::clone(&mailbox),
-            Arc::clone(&counters),
-            options.checkpoint_bytes,
-        ));
-        let threads = threads::Threads::spawn(driver, Arc::clone(&mailbox), checkpointer, env)?;
-        Ok(Arc::new(Node {
-            engine,
-            tso,
-            mailbox,
-            counters,
-            ranges,
-            ids: ids::Allocators::default(),
-            threads: Mutex::new(Some(threads)),
-        }))
-    }
-
-    /// Replicates `batch` in a range: when the proposal answers `Ok`, the batch is durable in the log,
-    /// applied to the engine, and the handler has heard of it. Never blocks; dropping the proposal does
-    /// not take the batch back.
-    pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
-        let (event, proposal) = self.admit(route.into(), batch);
-        event.into_iter().for_each(|event| self.mailbox.post(event));
-        proposal
-    }
-
-    /// As `propose` for each of several batches, which share the loop's turn and its sync.
-    pub fn propose_together(&self, batches: impl IntoIterator<Item = (Route, WriteBatch)>) -> Vec<Proposal> {
-        let (events, proposals): (Vec<_>, Vec<_>) =
-            batches.into_iter().map(|(route, batch)| self.admit(route, batch)).unzip();
-        self.mailbox.post_all(events.into_iter().flatten());
-        proposals
-    }
-
-    fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
-        match self.mailbox.admit(batch.as_bytes().len()) {
-            Ok(bytes) => {
-                let (sender, receiver) = oneshot::channel();
-                let waiter = Ticket { sender, bytes };
-                (Some(Event::Propose { route, batch, waiter }), Proposal(State::Waiting(receiver)))
-            }
-            Err(error) => {
-                Counters::add(&self.counters.refused, 1);
-                (None, Proposal(State::Refused(error)))
-            }
+        let shared = driver.shared().clone();
+        if !has_network && shared.members.present().iter().any(|member| member.id != id) {
+            return Err(Error::NotAlone);
         }
+        threads::begin(&mut driver)?;
+        let checkpointer =
+            Checkpointer::new(engine.clone(), mailbox.clone(), shared.clone(), checkpoint_bytes);
+        let tick_at = has_network.then_some(Duration::ZERO);
+        let threads = threads::Threads::spawn(driver, mailbox.clone(), Arc::new(checkpointer), env, tick_at)?;
+        let (ids, threads) = (ids::Allocators::default(), Mutex::new(Some(threads)));
+        Ok(Arc::new(Node { id, has_network, engine, tso, mailbox, shared, handler, ids, threads }))
     }
 
-    /// Splits the range that holds `key`, a key of a table without version: from it on the keys belong to a new
-    /// range, which is served a moment after this answers. `RangeChanged` when `key` begins a range already.
-    pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
-        let parent = self.ranges.find(key).ok_or(ProposeError::NotLeader)?;
-        if keys::owner(key).is_some() || parent.range == keys::META || parent.span.lo == key {
-            return Err(ProposeError::RangeChanged.into());
-        }
-        let child = RangeId(self.allocate_ids("range", keys::FIRST_DATA.0 + 1, 1).await?.start);
-        let (sender, receiver) = oneshot::channel();
-        let waiter = Ticket { sender, bytes: 0 };
-        self.mailbox.post(Event::Split { route: parent.route(), key: key.to_vec(), child, waiter });
-        Proposal(State::Waiting(receiver)).await?;
-        Ok(child)
+    pub fn id(&self) -> NodeId {
+        self.id
     }
 
-    /// Splits every range of tables that holds more than `most` bytes, in the middle; answers how many. To be
-    /// called now and then; reads the engine.
-    pub async fn split_large(&self, most: u64) -> Result<usize> {
-        let mut count = 0;
-        for descriptor in self.ranges.all().into_values().filter(|d| d.range != keys::META) {
-            let engine = Arc::clone(&self.engine);
-            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.span, most));
-            let Some(key) = chosen.await.map_err(|_| Error::ShuttingDown)?? else { continue };
-            match self.split(&key).await {
-                Ok(_) => count += 1,
-                Err(error) if error.retry() => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(count)
+    /// Whether other nodes may hold replicas, now or later: what it proposes must carry its contents.
+    pub fn has_network(&self) -> bool {
+        self.has_network
     }
 
-    /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which
-    /// begins at `first`. Ids taken and not used are lost. One raft round.
-    pub async fn allocate_ids(&self, name: &str, first: u64, count: u64) -> Result<Range<u64>> {
-        self.ids.allocate(self, name, first, count).await
+    /// This node under the lease that it has now.
+    pub fn leader(self: &Arc<Self>) -> Option<Leader> {
+        let Seat::Here(lease) = self.seat().borrow().clone() else { return None };
+        Some(Leader { node: self.clone(), lease })
+    }
+
+    /// Follows who serves.
+    pub fn seat(&self) -> watch::Receiver<Seat> {
+        self.shared.liveness.seat()
+    }
+
+    /// Hears of every batch that is applied from now on, in the place of the handler before.
+    pub fn set_handler(&self, handler: Arc<dyn RangeHandler>) {
+        self.handler.0.store(Arc::new(handler));
+    }
+
+    /// Ends the lease, if this node has it and another one can take it.
+    pub fn hand_over(&self) {
+        self.mailbox.post(Event::HandOver);
+    }
+
+    /// Waits until this node has applied what another one had, and the handler has heard of it; for two seconds at most.
+    pub fn reach(&self, marks: Marks) -> Proposal {
+        self.ask(|waiter| Event::Reach { marks, waiter })
     }
 
     pub fn engine(&self) -> &Arc<AnyEngine> {
         &self.engine
     }
 
-    pub fn tso(&self) -> &Arc<Tso> {
-        &self.tso
-    }
-
     /// The ranges of this node.
     pub fn ranges(&self) -> &Ranges {
-        &self.ranges
+        &self.shared.ranges
+    }
+
+    pub fn members(&self) -> &Members {
+        &self.shared.members
+    }
+
+    /// How the others keep up; empty unless this node leads.
+    pub fn followers(&self) -> Arc<Followers> {
+        self.shared.followers.load_full()
     }
 
     pub fn metrics(&self) -> NodeMetrics {
-        self.counters.read(self.mailbox.queued_bytes())
+        self.shared.counters.read(self.mailbox.queued_bytes())
+    }
+
+    pub(crate) fn liveness(&self) -> &Liveness {
+        &self.shared.liveness
+    }
+
+    pub(crate) fn deliver(&self, from: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
+        self.mailbox.post_frames(from, frames)
+    }
+
+    /// Installs the snapshot that lies in the inbox.
+    pub(crate) fn install(&self, marks: Marks) -> Proposal {
+        self.ask(|waiter| Event::Install { marks, waiter })
+    }
+
+    pub(crate) fn snapshot_sent(&self, to: NodeId, installed: bool) {
+        self.mailbox.post(Event::SnapshotSent { to, installed });
+    }
+
+    /// Posts an event that takes nothing of the budget of proposals.
+    fn ask(&self, event: impl FnOnce(Ticket) -> Event<Ticket>) -> Proposal {
+        let (sender, receiver) = oneshot::channel();
+        self.mailbox.post(event(Ticket { sender, bytes: 0 }));
+        Proposal(State::Waiting(receiver))
     }
 
     /// Answers what has been proposed, makes engine and log durable and stops the threads. Later

@@ -1,41 +1,60 @@
-//! Raft messages between nodes. The network arrives later; one node talks to nobody.
+//! What nodes say to each other, and the door through which it leaves. `net` is the real one; the simulator has another.
+
+use std::time::Duration;
 
 use raft::eraftpb::Message;
 use storage::engine::RangeId;
 
-use crate::NodeId;
+use crate::snapshot::Export;
+use crate::{NodeId, Term};
 
-/// A raft message and the group it belongs to.
-#[derive(Clone, Debug)]
-pub struct Frame {
-    pub range: RangeId,
-    pub message: Message,
+/// What one loop says to another.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Frame {
+    Raft {
+        range: RangeId,
+        /// From a leader: every replica holds the log up to here.
+        kept: u64,
+        message: Message,
+    },
+    /// The leader of the meta group cannot win this range, because the receiver has the longer log: the receiver shall win
+    /// it, and hand it over.
+    Stand(RangeId),
 }
 
-/// The queue towards a node has no room: the frame is dropped, raft sends it again.
+impl Frame {
+    /// About what it takes in memory and on the wire.
+    pub fn bytes(&self) -> usize {
+        const FIXED: usize = 64;
+        match self {
+            Frame::Raft { message, .. } => {
+                FIXED + message.entries.iter().map(|entry| FIXED + entry.data.len()).sum::<usize>()
+            }
+            Frame::Stand(_) => FIXED,
+        }
+    }
+}
+
+/// What the `liveness` of one node says to another's. Terms are the meta group's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pulse {
+    /// Asks for a promise; `sent` is the leader's monotonic clock.
+    Beat { term: u64, sent: Duration, serves: Option<Term>, wall_millis: u64 },
+    /// The promise that a beat asked for. A blank node holds no range yet.
+    Support { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
+    /// The leader has ended its lease.
+    Release { term: u64, successor: Option<NodeId> },
+}
+
+/// The queue towards a node has no room: the frames are dropped, raft sends them again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
-/// Carries frames; drops instead of waiting.
-pub trait Transport: Send + 'static {
-    fn send(&mut self, to: NodeId, frame: Frame) -> Result<(), Full>;
-    /// Takes what has arrived.
-    fn poll(&mut self, out: &mut Vec<(NodeId, Frame)>);
-    fn peer_up(&self, node: NodeId) -> bool;
-}
-
-/// The transport of a node without peers.
-#[derive(Debug, Default)]
-pub struct LocalTransport;
-
-impl Transport for LocalTransport {
-    fn send(&mut self, _: NodeId, _: Frame) -> Result<(), Full> {
-        Err(Full)
-    }
-
-    fn poll(&mut self, _: &mut Vec<(NodeId, Frame)>) {}
-
-    fn peer_up(&self, _: NodeId) -> bool {
-        false
-    }
+/// Never waits. Anything may be lost, repeated or overtaken.
+pub trait Transport: Send + Sync + 'static {
+    fn pulse(&self, to: NodeId, pulse: Pulse);
+    /// All that one turn has for a node.
+    fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full>;
+    /// However it ends, [`Event::SnapshotSent`](crate::driver::Event::SnapshotSent) has to follow.
+    fn send_snapshot(&self, to: NodeId, export: Export);
 }

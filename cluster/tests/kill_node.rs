@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::keys::FIRST_DATA;
-use cluster::{NoHandler, Node, NodeOptions, SystemEnv};
+use cluster::{Leader, Node, NodeOptions, SystemEnv};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{AnyEngine, Engine, ReadMode, Snapshot, Space, WriteBatch};
 use storage::log::{LogOptions, RaftLog};
@@ -18,13 +18,13 @@ const ROUNDS: u64 = 30;
 /// Proposals on their way at once.
 const WIDTH: u64 = 16;
 
-fn start(dir: &Path) -> Arc<Node> {
+fn start(dir: &Path) -> Leader {
     let engine = LsmEngine::open(&dir.join("lsm"), &LsmOptions::within(32 << 20)).unwrap();
     let options = LogOptions { segment_bytes: 256 << 10, max_bytes: 1 << 20, ..LogOptions::default() };
     let log = RaftLog::open(Arc::new(RealVfs), &dir.join("log"), options).unwrap();
     let options = NodeOptions { checkpoint_bytes: 200 << 10, ..NodeOptions::default() };
     let env = Arc::new(SystemEnv::default());
-    Node::start(options, Arc::new(AnyEngine::from(engine)), log, Arc::new(NoHandler), env).unwrap()
+    Node::start(options, Arc::new(AnyEngine::from(engine)), log, env).unwrap().leader().unwrap()
 }
 
 fn key(n: u64) -> [u8; 9] {

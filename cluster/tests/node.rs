@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cluster::keys::{FIRST_DATA, META};
 use cluster::limits::MAX_BATCH_BYTES;
-use cluster::{Error, NoHandler, Node, NodeOptions, ProposeError, SystemEnv};
+use cluster::{Error, Leader, Node, NodeOptions, ProposeError, SystemEnv};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine, RangeId, ReadMode, Snapshot, Space, WriteBatch};
@@ -27,18 +27,18 @@ fn open_log(vfs: Arc<dyn Vfs>, dir: &Path) -> RaftLog {
     RaftLog::open(vfs, dir, LogOptions::default()).unwrap()
 }
 
-fn start(engine: AnyEngine, log: RaftLog) -> cluster::Result<Arc<Node>> {
+fn start(engine: AnyEngine, log: RaftLog) -> cluster::Result<Leader> {
     let env = Arc::new(SystemEnv::default());
     let options = NodeOptions { checkpoint_bytes: 64 << 10, ..NodeOptions::default() };
-    Node::start(options, Arc::new(engine), log, Arc::new(NoHandler), env)
+    Ok(Node::start(options, Arc::new(engine), log, env)?.leader().expect("a node that is alone leads"))
 }
 
-fn start_in_memory() -> Arc<Node> {
+fn start_in_memory() -> Leader {
     let log = open_log(Arc::new(SimVfs::new(1)), Path::new("/log"));
     start(AnyEngine::from(MemEngine::new()), log).unwrap()
 }
 
-fn start_on_disk(dir: &Path) -> Arc<Node> {
+fn start_on_disk(dir: &Path) -> Leader {
     let engine = LsmEngine::open(&dir.join("lsm"), &LsmOptions::within(32 << 20)).unwrap();
     start(AnyEngine::from(engine), open_log(Arc::new(RealVfs), &dir.join("log"))).unwrap()
 }
@@ -82,7 +82,7 @@ fn a_node_comes_back_with_everything_answered() {
                 assert_eq!(get(&node, &format!("{earlier}/{n}")), Some("v".repeat(n + 100)), "round {round}");
             }
         }
-        let ts = node.tso().next().unwrap();
+        let ts = node.next_ts().unwrap();
         assert!(ts > newest, "timestamps increase across restarts");
         newest = ts;
         let proposals: Vec<_> = (0..200)
@@ -105,7 +105,7 @@ async fn ids_are_given_once() {
     assert_eq!(node.allocate_ids("oid", 16384, 10).await.unwrap(), 16384..16394);
     let tasks: Vec<_> = (0..20)
         .map(|_| {
-            let node = Arc::clone(&node);
+            let node = node.clone();
             tokio::spawn(async move { node.allocate_ids("oid", 16384, 5).await.unwrap() })
         })
         .collect();
@@ -200,7 +200,7 @@ fn a_full_disk_gets_room_from_a_checkpoint() {
     let env = Arc::new(SystemEnv::default());
     let options = NodeOptions { checkpoint_bytes: u64::MAX, ..NodeOptions::default() };
     let engine = Arc::new(AnyEngine::from(MemEngine::new()));
-    let node = Node::start(options, engine, log, Arc::new(NoHandler), env).unwrap();
+    let node = Node::start(options, engine, log, env).unwrap().leader().unwrap();
     let mut refused = 0;
     let mut done = 0;
     for _ in 0..1000 {

@@ -1,5 +1,10 @@
-//! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value.
+//! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value. `cluster` has the
+//! part that a node needs to be one of several.
 
+mod cluster;
+
+pub use self::cluster::ClusterConfig;
+pub(crate) use self::cluster::{rpc_address, security};
 use crate::machine;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -38,18 +43,27 @@ pub struct Options {
     /// Address of the HTTP port [default: 127.0.0.1:8080]
     #[arg(long, env = "PHANTOMDB_HTTP_ADDR", value_name = "HOST:PORT")]
     pub http_addr: Option<String>,
-    /// Address for other nodes: not supported yet
+    /// Address of the port for other nodes; without it, --advertise-addr and --join the node is alone [default: 127.0.0.1:7432]
     #[arg(long, env = "PHANTOMDB_RPC_ADDR", value_name = "HOST:PORT")]
     pub rpc_addr: Option<String>,
-    /// Host name that other nodes use: not supported yet
-    #[arg(long, env = "PHANTOMDB_ADVERTISE_ADDR", value_name = "HOST")]
+    /// Where other nodes reach this one [default: the address of --rpc-addr]
+    #[arg(long, env = "PHANTOMDB_ADVERTISE_ADDR", value_name = "HOST[:PORT]")]
     pub advertise_addr: Option<String>,
-    /// Nodes of the cluster to join: not supported yet
+    /// Nodes of the cluster that an empty node joins [default: it founds a cluster]
     #[arg(long, env = "PHANTOMDB_JOIN", value_name = "HOST:PORT,..")]
     pub join: Option<String>,
-    /// Location of the node: not supported yet
+    /// Where the node runs: votes are spread over regions and zones
     #[arg(long, env = "PHANTOMDB_LOCALITY", value_name = "region=R,zone=Z")]
     pub locality: Option<String>,
+    /// What joining nodes and operators have to know, at least 16 characters [default: the first node makes one]
+    #[arg(long, env = "PHANTOMDB_JOIN_TOKEN", value_name = "TEXT", hide_env_values = true)]
+    pub join_token: Option<String>,
+    /// File that holds the join token
+    #[arg(long, env = "PHANTOMDB_JOIN_TOKEN_FILE", value_name = "FILE")]
+    pub join_token_file: Option<PathBuf>,
+    /// Silence after which a voter loses its vote to a spare node: a time with unit [default: 1min]
+    #[arg(long, env = "PHANTOMDB_REPLACE_AFTER", value_name = "TIME")]
+    pub replace_after: Option<String>,
     /// Memory of the node: a size (4GiB) or a share of the machine's or its container's [default: 25%]
     #[arg(long, env = "PHANTOMDB_MEMORY", value_name = "SIZE|PERCENT")]
     pub memory: Option<String>,
@@ -96,7 +110,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 23] = [
     "data-dir",
     "sql-addr",
     "http-addr",
@@ -104,6 +118,9 @@ const KEYS: [&str; 20] = [
     "advertise-addr",
     "join",
     "locality",
+    "join-token",
+    "join-token-file",
+    "replace-after",
     "memory",
     "gc-ttl",
     "range-size",
@@ -137,6 +154,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     pub sql_addr: SocketAddr,
     pub http_addr: SocketAddr,
+    /// `None`: the node is alone.
+    pub cluster: Option<ClusterConfig>,
     /// Bytes.
     pub memory: u64,
     /// Age at which old row versions may be removed.
@@ -189,6 +208,9 @@ impl Options {
             advertise_addr: self.advertise_addr.or(file.advertise_addr),
             join: self.join.or(file.join),
             locality: self.locality.or(file.locality),
+            join_token: self.join_token.or(file.join_token),
+            join_token_file: self.join_token_file.or(file.join_token_file),
+            replace_after: self.replace_after.or(file.replace_after),
             memory: self.memory.or(file.memory),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             range_size: self.range_size.or(file.range_size),
@@ -208,28 +230,14 @@ impl Options {
         }
     }
 
-    /// Options that only several nodes need are refused, not ignored.
-    fn check_one_node(&self) -> Result<(), ConfigError> {
-        let cluster = [
-            ("join", &self.join),
-            ("rpc-addr", &self.rpc_addr),
-            ("advertise-addr", &self.advertise_addr),
-            ("locality", &self.locality),
-        ];
-        match cluster.into_iter().find(|(_, value)| value.is_some()) {
-            None => Ok(()),
-            Some((name, _)) => {
-                wrong(format!("{name} is not supported yet: there is one node (docs/limits.md)"))
-            }
-        }
-    }
-
     fn check(self) -> Result<Config, ConfigError> {
-        self.check_one_node()?;
+        let cluster = ClusterConfig::of(&self)?;
         let sql_addr = address("sql-addr", self.sql_addr.as_deref().unwrap_or("127.0.0.1:5432"))?;
         let http_addr = address("http-addr", self.http_addr.as_deref().unwrap_or("127.0.0.1:8080"))?;
         let insecure = self.insecure.unwrap_or(false);
-        let beyond = [("sql-addr", sql_addr)].into_iter().find(|(_, a)| !a.ip().is_loopback());
+        let rpc_addr = cluster.as_ref().map(|cluster| ("rpc-addr", cluster.rpc_addr));
+        let beyond =
+            [("sql-addr", sql_addr)].into_iter().chain(rpc_addr).find(|(_, a)| !a.ip().is_loopback());
         if let (true, false, Some((name, addr))) = (insecure, self.insecure_anywhere.unwrap_or(false), beyond)
         {
             return wrong(format!(
@@ -254,6 +262,7 @@ impl Options {
             data_dir: self.data_dir.unwrap_or_else(|| PathBuf::from("phantom-data")),
             sql_addr,
             http_addr,
+            cluster,
             memory: memory(self.memory.as_deref().unwrap_or("25%"))?,
             gc_ttl: gc_ttl(self.gc_ttl.as_deref().unwrap_or("10min"))?,
             range_size: self.range_size.as_deref().map(range_size).transpose()?,
@@ -424,13 +433,6 @@ mod tests {
         ] {
             assert!(urls(bad).is_err(), "{bad}");
         }
-    }
-
-    #[test]
-    fn what_needs_several_nodes_is_refused() {
-        let file = parse_file("join = '10.0.0.1:7432'").unwrap();
-        let error = Options::default().over(file).check().unwrap_err();
-        assert_eq!(error.0, "join is not supported yet: there is one node (docs/limits.md)");
     }
 
     #[test]

@@ -1,6 +1,10 @@
 //! The sample data of `phantomdb demo`: a small shop, made by code and always the same.
 //!
-//! It goes through a session like any client's, so that keys, checks and sequences hold.
+//! It goes through a session like any client's, so that keys, checks and sequences hold. `nodes` is the demo of a cluster,
+//! whose `shopper` keeps ordering.
+
+pub mod nodes;
+mod shopper;
 
 use crate::inside::Inside;
 use crate::start::{Server, StartError};
@@ -72,7 +76,9 @@ pub async fn load(server: &Server) -> Result<String, StartError> {
         insert("orders (customer_id, ordered_at, status)", &orders()),
         insert("order_items", &items),
     ]);
-    let mut inside = Inside::open(server.sql(), server.sessions()).map_err(|error| failed(&error))?;
+    let leading =
+        server.shared.role.leading().ok_or_else(|| StartError("the sample data: no leader".to_owned()))?;
+    let mut inside = Inside::open(&leading.sql, &leading.sessions).map_err(|error| failed(&error))?;
     for statement in statements {
         inside.execute(&statement).await.map_err(|error| failed(&error))?;
     }

@@ -3,31 +3,23 @@
 mod port;
 
 use crate::metrics;
+use crate::pgwire::Shared;
+use crate::role::Serving;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use sql::node::Sagas;
-use sql::shared::Sessions;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use txn::TxnDb;
+use std::sync::{Arc, OnceLock};
 
 pub(crate) use port::Port;
 
-/// What the pages show.
-pub struct Status {
-    pub ready: AtomicBool,
-    pub sessions: Arc<Sessions>,
-    pub db: Arc<TxnDb>,
-    pub cluster: Arc<cluster::Node>,
-    pub sagas: Arc<Sagas>,
-}
+/// What the pages show, once the node has opened its directory and found its cluster.
+pub(crate) type Status = OnceLock<Arc<Shared>>;
 
 /// The pages.
-pub fn router(status: Arc<Status>) -> Router {
+pub(crate) fn router(status: Arc<Status>) -> Router {
     Router::new()
         .route("/health", get(async || "ok\n"))
         .route("/ready", get(ready))
@@ -36,7 +28,12 @@ pub fn router(status: Arc<Status>) -> Router {
 }
 
 async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) {
-    if status.ready.load(Ordering::Acquire) {
+    let takes_clients = |shared: &Arc<Shared>| {
+        let (role, serving) = (&shared.role, shared.role.serving());
+        let is_served = matches!(*serving.borrow(), Serving::Here(_) | Serving::At(..));
+        is_served && !role.is_closing() && !role.is_draining() && role.node.cluster.has_data()
+    };
+    if status.get().is_some_and(takes_clients) {
         (StatusCode::OK, "ready\n")
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
@@ -47,7 +44,10 @@ async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 async fn metrics(State(status): State<Arc<Status>>) -> Response {
-    match metrics::page(&status) {
+    let Some(shared) = status.get() else {
+        return (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n").into_response();
+    };
+    match metrics::page(shared) {
         Ok(text) => ([(CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }

@@ -5,8 +5,9 @@
 //! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
 //! - `gate`: how many connections a port may have.
 //! - `machine`: what the operating system gives to the process, `descriptors`: who gets its open files.
-//! - `node`: a data directory (`private`), then storage, cluster, txn and sql on top of each other. `password`: the one of
-//!   `postgres` on the first start.
+//! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
+//!   as it leads. `password`: the one of `postgres` on the first start.
+//! - `operate`: the commands that ask a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: a task a connection: startup, authentication, the session loop, rows to bytes.
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
@@ -18,15 +19,18 @@ pub mod config;
 pub mod demo;
 mod descriptors;
 mod gate;
-pub mod http;
+mod http;
 mod inside;
 pub mod machine;
 mod metrics;
-pub mod node;
+mod node;
+pub mod operate;
 mod password;
 pub mod pgwire;
 mod private;
+pub mod recover;
 mod reload;
+mod role;
 pub mod start;
 mod store;
 pub mod telemetry;

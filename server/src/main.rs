@@ -3,8 +3,8 @@
 use clap::Parser;
 use server::cli::{Cli, Command, Demo};
 use server::config::Options;
-use server::machine;
 use server::start::{self, StartError};
+use server::{machine, operate, recover};
 use std::process::ExitCode;
 
 #[global_allocator]
@@ -18,8 +18,9 @@ fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),
-        Command::Node(_) => Err(one_node("phantomdb node")),
-        Command::Cluster(_) => Err(one_node("phantomdb cluster")),
+        Command::Node(command) => block_on(operate::node(command)),
+        Command::Cluster(command) => block_on(operate::cluster(command)),
+        Command::Recover(options) => block_on(async { recover::run(&options) }),
         Command::Version => {
             use std::io::Write;
             let line = concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n");
@@ -34,10 +35,6 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-fn one_node(what: &str) -> String {
-    format!("{what} is not supported yet: there is one node (docs/limits.md)")
 }
 
 fn start(options: Options) -> Result<(), String> {
@@ -59,8 +56,8 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
 /// A server in a directory of its own, removed at the end.
 fn demo(demo: Demo) -> Result<(), String> {
     let mut options = demo.options;
-    if demo.nodes != 1 {
-        return Err(one_node("a demo with several nodes"));
+    if options.rpc_addr.is_some() || options.advertise_addr.is_some() || options.join.is_some() {
+        return Err("a demo joins no cluster; for one of its own, use --nodes 3".to_owned());
     }
     if options.data_dir.is_some() {
         return Err("a demo has a directory of its own; to keep data, use phantomdb start".to_owned());
@@ -72,7 +69,10 @@ fn demo(demo: Demo) -> Result<(), String> {
         any_free_port(&mut options.sql_addr, "127.0.0.1:5432");
         any_free_port(&mut options.http_addr, "127.0.0.1:8080");
     }
-    let result = block_on(start::run_demo(options, !demo.no_load));
+    let result = match demo.nodes {
+        1 => block_on(start::run_demo(options, !demo.no_load)),
+        nodes => block_on(server::demo::nodes::run(options, nodes, !demo.no_load)),
+    };
     let path = dir.path().to_owned();
     let removed = dir.close();
     result?;

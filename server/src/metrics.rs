@@ -1,31 +1,38 @@
 //! `/metrics`: what every layer counts, in Prometheus' text form.
 
-use crate::http::Status;
+use crate::pgwire::Shared;
+use crate::role::Leading;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use std::fmt;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Nanoseconds in a second, for times that Prometheus wants in seconds.
 const NANOS: f64 = 1e9;
 
-/// The page as it is now.
-pub(crate) fn page(status: &Status) -> Result<String, fmt::Error> {
-    let mut page = Page(Registry::default());
-    sessions_and_transactions(&mut page, status);
-    log_and_engine(&mut page, status);
-    garbage(&mut page, status);
-    sagas(&mut page, status);
+/// The page as it is now. What the upper half counts is there on the leader, and begins anew with each lease.
+pub(crate) fn page(shared: &Shared) -> Result<String, fmt::Error> {
+    let (mut page, node) = (Page(Registry::default()), &shared.role.node.cluster);
+    if let Some(leading) = shared.role.leading() {
+        sessions_and_transactions(&mut page, &leading);
+        garbage(&mut page, &leading);
+        sagas(&mut page, &leading);
+        followers(&mut page, node);
+    }
+    log_and_engine(&mut page, node);
+    lease(&mut page, shared);
+    network(&mut page, shared);
     let mut text = String::new();
     encode(&mut text, &page.0)?;
     Ok(text)
 }
 
-fn sessions_and_transactions(page: &mut Page, status: &Status) {
-    let (now, total) = (status.db.gauges(), status.db.metrics());
-    page.gauge("phantomdb_sql_sessions", "Open client sessions", status.sessions.len() as f64);
+fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
+    let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
+    page.gauge("phantomdb_sql_sessions", "Open client sessions", leading.sessions.len() as f64);
     page.gauge(
         "phantomdb_txn_held_bytes",
         "Bytes of memory that hold changes of open transactions",
@@ -65,8 +72,8 @@ fn sessions_and_transactions(page: &mut Page, status: &Status) {
     );
 }
 
-fn log_and_engine(page: &mut Page, status: &Status) {
-    let total = status.cluster.metrics();
+fn log_and_engine(page: &mut Page, node: &cluster::Node) {
+    let total = node.metrics();
     page.counter("phantomdb_log_entries", "Entries appended to the raft log", total.entries);
     page.counter("phantomdb_log_syncs", "Calls of fsync for the raft log", total.fsyncs);
     page.seconds("phantomdb_log_sync_seconds", "Seconds spent in fsync of the raft log", total.sync_nanos);
@@ -86,7 +93,7 @@ fn log_and_engine(page: &mut Page, status: &Status) {
         "Proposals refused because of overload or a full disk",
         total.refused,
     );
-    let ranges = status.cluster.ranges().all().len();
+    let ranges = node.ranges().all().len();
     page.gauge(
         "phantomdb_ranges",
         "Ranges of this node, the one of its own metadata included",
@@ -99,8 +106,8 @@ fn log_and_engine(page: &mut Page, status: &Status) {
     );
 }
 
-fn garbage(page: &mut Page, status: &Status) {
-    let (now, total) = (status.db.gauges(), status.db.metrics());
+fn garbage(page: &mut Page, leading: &Leading) {
+    let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
     let help = "Garbage collection removes row versions that were replaced before this Unix time";
     page.gauge("phantomdb_gc_safe_point_seconds", help, now.gc_safe_point.millis() as f64 / 1000.0);
     page.counter(
@@ -122,13 +129,91 @@ fn garbage(page: &mut Page, status: &Status) {
     );
 }
 
-fn sagas(page: &mut Page, status: &Status) {
-    let sagas = status.sagas.metrics();
+fn sagas(page: &mut Page, leading: &Leading) {
+    let sagas = leading.sql.sagas.metrics();
     page.gauge("phantomdb_sagas_running", "Sagas that are running", sagas.running as f64);
     page.gauge("phantomdb_sagas_compensating", "Sagas that are being compensated", sagas.compensating as f64);
     page.gauge("phantomdb_sagas_stuck", "Sagas that wait for an operator", sagas.stuck as f64);
     page.counter("phantomdb_sagas_completed", "Sagas that completed all steps", sagas.completed);
     page.counter("phantomdb_sagas_compensated", "Sagas whose steps were all compensated", sagas.compensated);
+}
+
+fn lease(page: &mut Page, shared: &Shared) {
+    let (node, leading) = (&shared.role.node.cluster, shared.role.leading());
+    page.gauge("phantomdb_node_id", "Id of this node", node.id().0 as f64);
+    page.gauge(
+        "phantomdb_leader",
+        "1 on the node that runs the sessions, else 0",
+        f64::from(leading.is_some()),
+    );
+    let term = node.seat().borrow().term().map_or(0, |term| term.0);
+    page.gauge(
+        "phantomdb_lease_term",
+        "Term of the lease that this node knows of, 0 without a leader",
+        term as f64,
+    );
+    let remaining = leading.and_then(|leading| leading.lease.remaining()).unwrap_or_default();
+    let help =
+        "How long this node's lease is valid without new promises, 0 if it has none or is the only voter";
+    page.gauge("phantomdb_lease_remaining_seconds", help, remaining.as_secs_f64());
+    page.counter("phantomdb_leases", "Leases that this node has begun", node.metrics().leases);
+    page.counter(
+        "phantomdb_elections",
+        "Elections in which this node was a candidate",
+        node.metrics().elections,
+    );
+}
+
+fn followers(page: &mut Page, node: &cluster::Node) {
+    let mut nodes = node.status();
+    nodes.retain(|node| node.state != cluster::members::MemberState::Removed);
+    page.gauge("phantomdb_nodes", "Members of the cluster", nodes.len() as f64);
+    let live = nodes.iter().filter(|node| node.live == Some(true)).count();
+    page.gauge(
+        "phantomdb_nodes_live",
+        "Members that the leader has heard within a second, itself included",
+        live as f64,
+    );
+    let voters = nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).count();
+    page.gauge("phantomdb_voters", "Members that vote", voters as f64);
+    let lags = Family::<[(&str, u64); 1], Gauge<u64, AtomicU64>>::default();
+    for (id, lag) in nodes.iter().filter_map(|node| Some((node.id.0, node.lag?))) {
+        lags.get_or_create(&[("node", id)]).set(lag);
+    }
+    page.0.register(
+        "phantomdb_replication_lag_entries",
+        "Entries of the log that the member `node` lacks",
+        lags,
+    );
+}
+
+fn network(page: &mut Page, shared: &Shared) {
+    let (role, total) = (&shared.role, shared.role.node.cluster.metrics());
+    let net = role.node.net.as_ref().map(|net| net.metrics()).unwrap_or_default();
+    page.counter(
+        "phantomdb_snapshots_sent",
+        "Snapshots of this node that others have installed",
+        total.snapshots_sent,
+    );
+    page.counter(
+        "phantomdb_snapshots_installed",
+        "Snapshots that this node has installed",
+        total.snapshots_installed,
+    );
+    page.counter(
+        "phantomdb_rpc_sent_bytes",
+        "Bytes of log, snapshots and promises sent to other nodes",
+        net.sent_bytes,
+    );
+    let help = "Frames between nodes dropped because a node was away or a queue was full";
+    page.counter("phantomdb_rpc_dropped_frames", help, net.dropped_frames);
+    let help = "Clients of this node whose sessions run on the leader";
+    page.gauge("phantomdb_relayed_sessions", help, shared.relayed.load(Relaxed) as f64);
+    page.counter(
+        "phantomdb_follower_reads",
+        "Statements that this node has run for the leader",
+        role.follower_reads(),
+    );
 }
 
 struct Page(Registry);

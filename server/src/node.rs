@@ -1,4 +1,5 @@
-//! A node over a data directory: storage, cluster, txn and sql on top of each other.
+//! The lower half of a node, which lives as long as the process: a data directory, its log and engine, its ranges, and its
+//! place in a cluster. What runs on top of it depends on its `role`.
 //!
 //! | File in the data directory | What |
 //! |---|---|
@@ -6,131 +7,157 @@
 //! | `STORE`, `FEATURES` | which builds may open it (`store`) |
 //! | `log/` | the raft log |
 //! | `lsm/` | the row engine |
+//! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
+//! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
 //! | `certs/` | the certificate made at the first secure start |
 //! | `postgres-password` | the password made at the first secure start |
 
-use crate::config::Config;
+use crate::config::{ClusterConfig, Config};
 use crate::private::make_private;
-use crate::store::Store;
-use cluster::{NodeOptions, ProposeError, SystemEnv};
-use sql::node::{SqlNode, SqlOptions};
+use crate::store::{self, Store};
+use cluster::driver::Network;
+use cluster::members::Profile;
+use cluster::net::{self, Entrance, Identity, Net};
+use cluster::snapshot::Inbox;
+use cluster::{Env, NodeId, NodeOptions, SystemEnv};
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::Arc;
 use storage::engine::AnyEngine;
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{DirLock, RealVfs, Vfs};
-use txn::{Limits, Participant, TxnDb};
+use txn::Limits;
 
 /// More than this in one write buffer makes nothing faster.
 const MOST_OF_ONE_TRANSACTION: usize = 64 << 20;
-/// How often ranges are looked at for their size.
-const SPLIT_EVERY: Duration = Duration::from_secs(1);
+const LOG: &str = "log";
 
-/// Everything below the wire.
-pub struct Node {
-    pub sql: Arc<SqlNode>,
+/// See the module.
+pub(crate) struct Node {
     pub(crate) cluster: Arc<cluster::Node>,
+    /// `None`: the node is alone.
+    pub(crate) net: Option<Arc<Net>>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) budget: Budget,
     /// Last: the directory is free when everything above has ended.
-    _lock: DirLock,
+    lock: parking_lot::Mutex<Option<DirLock>>,
+}
+
+/// The ports that a node of a cluster tells the others of.
+pub(crate) struct Ports<'p> {
+    pub(crate) rpc: &'p TcpListener,
+    pub(crate) sql: SocketAddr,
 }
 
 impl Node {
-    /// Opens the data directory and starts the layers, bottom up. Replays the log. The row engine keeps so many files
-    /// open.
-    pub async fn open(config: &Config, engine_files: usize) -> Result<Node, String> {
+    /// Opens the data directory, finds the cluster if there is a port for it, and replays the log. The row engine keeps so
+    /// many files open.
+    pub(crate) async fn open(
+        config: &Config,
+        engine_files: usize,
+        ports: Option<Ports<'_>>,
+    ) -> Result<Node, String> {
         let dir = config.data_dir.clone();
         make_private(&dir).map_err(|e| format!("cannot make {}: {e}", dir.display()))?;
         let lock = RealVfs.lock(&dir.join("LOCK")).map_err(|e| e.to_string())?;
         let store = Arc::new(Store::open(&dir)?);
-        let mut budget = Budget::of(config.memory);
-        budget.engine.open_files = engine_files;
-        let (engine, participant_limits) = (budget.engine, limits(config, &budget));
-        let participant = Participant::new(&participant_limits);
-        let handler = participant.clone();
-        let opened = tokio::task::spawn_blocking(move || open_cluster(&dir, engine, handler));
-        let cluster = opened.await.map_err(|e| format!("the node did not start: {e}"))??;
-        let db = TxnDb::new(cluster.clone(), participant, participant_limits)
-            .map_err(|e| format!("transactions: {e}"))?;
-        let options = SqlOptions {
-            memory_bytes: budget.shared,
-            limit_bytes: usize::try_from(config.memory).unwrap_or(usize::MAX),
-            requirements: store.clone(),
-            cluster: Arc::new(sql::shared::Alone),
-        };
-        let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
-        // Only now does the directory hold a database: an earlier crash begins anew.
-        store.complete().map_err(|e| e.to_string())?;
-        if let Some(most) = config.range_size {
-            tokio::spawn(split_ranges(Arc::downgrade(&cluster), most));
+        let (env, budget) = (Arc::new(SystemEnv::default()), Budget::of(config));
+        let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FOUNDER);
+        let (mut options, mut net) = (NodeOptions { node_id, ..NodeOptions::default() }, None);
+        if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
+            let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
+            store.joins().map_err(|e| e.to_string())?;
+            let (transport, replace_after) = (entered.clone(), cluster.replace_after);
+            options.network = Some(Network { transport, inbox: inbox(&dir), replace_after });
+            (options.node_id, net) = (entered.identity().id(), Some(entered));
         }
-        Ok(Node { sql, cluster, _lock: lock })
+        let engine = LsmOptions { open_files: engine_files, ..budget.engine };
+        let opened = tokio::task::spawn_blocking(move || {
+            let (engine, log) = open_storage(&dir, &engine)?;
+            cluster::Node::start(options, engine, log, env)
+                .map_err(|e| format!("the node did not start: {e}"))
+        });
+        let cluster = opened.await.map_err(|e| format!("the node did not start: {e}"))??;
+        if net.is_none() && cluster.leader().is_none() {
+            return Err(format!("the node did not start: {}", cluster::Error::NotAlone));
+        }
+        Ok(Node { cluster, net, store, budget, lock: Some(lock).into() })
     }
 
-    /// Stops the layers, top down; what was committed is in the engine afterwards.
-    pub async fn close(self) -> Result<(), String> {
-        self.sql.stop().await;
+    /// What was committed is in the engine afterwards.
+    pub(crate) async fn close(&self) -> Result<(), String> {
         let cluster = self.cluster.clone();
-        tokio::task::spawn_blocking(move || cluster.shutdown())
-            .await
-            .map_err(|e| format!("shutdown: {e}"))?
-            .map_err(|e| format!("shutdown: {e}"))
+        let closed = tokio::task::spawn_blocking(move || cluster.shutdown()).await;
+        self.net.iter().for_each(|net| net.stop());
+        self.lock.lock().take();
+        closed.map_err(|e| format!("shutdown: {e}"))?.map_err(|e| format!("shutdown: {e}"))
     }
+}
+
+async fn enter(
+    dir: &Path,
+    config: &ClusterConfig,
+    ports: Ports<'_>,
+    env: Arc<dyn Env>,
+) -> std::io::Result<Arc<Net>> {
+    let address = config.address(ports.rpc.local_addr()?);
+    let sql_address = match address.rsplit_once(':').filter(|_| ports.sql.ip().is_unspecified()) {
+        Some((host, _)) => format!("{host}:{}", ports.sql.port()),
+        None => ports.sql.to_string(),
+    };
+    let (version, knows) = (store::VERSION.to_owned(), store::known().map(str::to_owned).collect());
+    let entrance = Entrance {
+        dir: dir.to_owned(),
+        has_data: dir.join(LOG).try_exists()?,
+        profile: Profile { address, sql_address, locality: config.locality.clone(), version, knows },
+        join: config.join.clone(),
+        security: config.security.clone(),
+        env,
+    };
+    let identity = net::enter(&entrance, ports.rpc).await?;
+    if identity.has_run_before() && !entrance.has_data {
+        let (id, dir) = (identity.id().0, dir.display());
+        return Err(std::io::Error::other(format!(
+            "{dir} is node {id}'s and has lost its log: empty it, and join again"
+        )));
+    }
+    Net::new(identity, &entrance, inbox(dir))
+}
+
+pub(crate) fn inbox(dir: &Path) -> Inbox {
+    Inbox { vfs: Arc::new(RealVfs), dir: dir.join("snapshot") }
+}
+
+pub(crate) fn open_storage(dir: &Path, engine: &LsmOptions) -> Result<(Arc<AnyEngine>, RaftLog), String> {
+    let engine = LsmEngine::open(&dir.join("lsm"), engine)
+        .map_err(|e| format!("the row engine in {}: {e}", dir.join("lsm").display()))?;
+    let log = RaftLog::open(Arc::new(RealVfs), &dir.join(LOG), LogOptions::default())
+        .map_err(|e| format!("the log in {}: {e}", dir.join(LOG).display()))?;
+    Ok((Arc::new(AnyEngine::from(engine)), log))
 }
 
 /// The node's memory: the engine's part, and one that all others share. Nothing else of size is held: what does
 /// not fit spills to the disk or is refused with 53200.
-struct Budget {
-    /// Running queries, the columns that they keep, and the two below.
-    shared: usize,
-    /// The most that rows take that were read or written last.
-    rows: usize,
-    /// The most that writes of open transactions take.
-    writes: usize,
+pub(crate) struct Budget {
+    /// Running queries, the columns that they keep, the rows that were read or written last, and open transactions.
+    pub(crate) shared: usize,
+    pub(crate) all: usize,
+    pub(crate) txn: Limits,
     engine: LsmOptions,
 }
 
 impl Budget {
-    fn of(memory: u64) -> Budget {
-        let part = |percent: u64| usize::try_from(memory / 100 * percent).unwrap_or(usize::MAX);
-        Budget { shared: part(65), rows: part(20), writes: part(15), engine: LsmOptions::within(part(35)) }
+    fn of(config: &Config) -> Budget {
+        let all = usize::try_from(config.memory).unwrap_or(usize::MAX);
+        let part = |percent: usize| all / 100 * percent;
+        let txn = Limits {
+            cache_bytes: part(20),
+            buffer_bytes: (part(15) / 2).min(MOST_OF_ONE_TRANSACTION),
+            buffers_bytes: part(15),
+            gc_ttl: config.gc_ttl,
+            ..Limits::default()
+        };
+        Budget { shared: part(65), all, txn, engine: LsmOptions::within(part(35)) }
     }
-}
-
-fn limits(config: &Config, budget: &Budget) -> Limits {
-    Limits {
-        cache_bytes: budget.rows,
-        buffer_bytes: (budget.writes / 2).min(MOST_OF_ONE_TRANSACTION),
-        buffers_bytes: budget.writes,
-        gc_ttl: config.gc_ttl,
-        ..Limits::default()
-    }
-}
-
-/// Splits ranges that have grown beyond `most` bytes, until the node is gone.
-async fn split_ranges(cluster: Weak<cluster::Node>, most: u64) {
-    loop {
-        tokio::time::sleep(SPLIT_EVERY).await;
-        let Some(cluster) = cluster.upgrade() else { return };
-        match cluster.split_large(most).await {
-            Ok(_) => {}
-            Err(cluster::Error::ShuttingDown | cluster::Error::Propose(ProposeError::ShuttingDown)) => return,
-            Err(error) => tracing::warn!(%error, "ranges that have grown too large were not split"),
-        }
-    }
-}
-
-fn open_cluster(
-    dir: &Path,
-    engine: LsmOptions,
-    handler: Arc<Participant>,
-) -> Result<Arc<cluster::Node>, String> {
-    let engine = LsmEngine::open(&dir.join("lsm"), &engine)
-        .map_err(|e| format!("the row engine in {}: {e}", dir.join("lsm").display()))?;
-    let log = RaftLog::open(Arc::new(RealVfs), &dir.join("log"), LogOptions::default())
-        .map_err(|e| format!("the log in {}: {e}", dir.join("log").display()))?;
-    let env = Arc::new(SystemEnv::default());
-    cluster::Node::start(NodeOptions::default(), Arc::new(AnyEngine::from(engine)), log, handler, env)
-        .map_err(|e| format!("the node did not start: {e}"))
 }

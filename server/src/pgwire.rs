@@ -2,11 +2,14 @@
 //! `threads` of the network.
 //!
 //! The way of a connection: `listener` accepts if there is a place (`crate::gate`), `startup` negotiates TLS and reads the
-//! startup packet, `auth` asks for the password (`scram`), `connection` runs the session loop with the messages of the
+//! startup packet, `login` has `auth` ask for the password (`scram`), `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
 //! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
-//! 64 KiB; `row` is the sink of result rows, `line` the TCP connection itself.
+//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself.
+//!
+//! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
+//! there and back (`tunnel`, `sieve`). `moving` is what a session does about its lease.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
 //! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
@@ -26,12 +29,19 @@ mod extended;
 mod input;
 mod line;
 mod listener;
+mod login;
+mod moving;
+mod relay;
 mod row;
 mod run;
 mod scram;
+mod sieve;
 mod simple;
+mod socket;
 mod startup;
 mod threads;
+mod tunnel;
+mod visit;
 
-pub use listener::{Listener, Shared, Welcome};
+pub(crate) use listener::{Listener, Shared, Welcome};
 pub use threads::NetworkThreads;

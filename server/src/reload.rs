@@ -30,7 +30,7 @@ impl Server {
         let welcome = welcome(&next)?;
         telemetry::refilter(&next.log)?;
         *self.shared.welcome.write() = Arc::new(welcome);
-        self.shared.sessions.configure(shown(&next));
+        self.shared.role.configure(shown(&next));
         for name in needs_start(&self.read, &read) {
             tracing::warn!("{name} has changed, which takes effect with the next start");
         }
@@ -63,6 +63,7 @@ fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
         ("data-dir", old.data_dir == new.data_dir),
         ("sql-addr", old.sql_addr == new.sql_addr),
         ("http-addr", old.http_addr == new.http_addr),
+        ("an option of the cluster", old.cluster == new.cluster),
         ("memory", old.memory == new.memory),
         ("gc-ttl", old.gc_ttl == new.gc_ttl),
         ("range-size", old.range_size == new.range_size),

@@ -1,35 +1,34 @@
 //! `phantomdb start`: the node, its ports, the status block, and the drain at the end.
 
-use crate::caller::HttpCaller;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::gate::Gate;
 use crate::http::{self, Status};
-use crate::node::Node;
+use crate::node::{Node, Ports};
 use crate::pgwire::{Listener, NetworkThreads, Shared};
-use crate::{demo, machine, password, reload, telemetry};
+use crate::role::{DRAIN, Role, Serving, until};
+use crate::{demo, machine, reload, telemetry};
+use cluster::net::{Host, Link};
 use parking_lot::RwLock;
-use sql::node::SqlNode;
-use sql::shared::Sessions;
-use sql::shared::hub::Places;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 
-/// Time that sessions get to end after they were told to.
-const DRAIN: Duration = Duration::from_secs(5);
-const DRAIN_POLL: Duration = Duration::from_millis(10);
+/// Time that clients get to hear that their node ends, when no session is left on it.
+const LAST_WORDS: Duration = Duration::from_millis(250);
 
 /// Why the server did not start or ended badly, in one line.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct StartError(pub String);
 
-fn failed(error: impl ToString) -> StartError {
+pub(crate) fn failed(error: impl ToString) -> StartError {
     StartError(error.to_string())
 }
 
@@ -44,97 +43,91 @@ pub struct Server {
     pub(crate) config: Config,
     /// As it was read last: some of it waits for the next start.
     pub(crate) read: Config,
-    node: Node,
-    /// Outlive the listener: sessions end after it.
-    threads: Arc<NetworkThreads>,
-    status: Arc<Status>,
-    listening: tokio::task::JoinHandle<()>,
-    serving: tokio::task::JoinHandle<()>,
+    /// Follows the lease; `None` when it has ended by itself.
+    running: Option<JoinHandle<Result<(), String>>>,
+    /// Outlives the accepting: sessions end after that.
+    listener: Arc<Listener>,
+    accepting: AbortOnDropHandle<()>,
+    serving: AbortOnDropHandle<()>,
 }
 
 impl Server {
-    /// Starts everything; the ports answer when it returns. Statements that take long run on the runtime that this is
-    /// called on, which needs several threads.
+    /// Starts everything; the ports answer when it returns, and a node that needs no other has the lease. Statements that take
+    /// long run on the runtime that this is called on, which needs several threads.
     pub async fn start(read: &Config) -> Result<Server, StartError> {
         telemetry::init(read).map_err(failed)?;
         let threads = Arc::new(NetworkThreads::start().map_err(failed)?);
         // Ports first: a busy one must not cost a replay.
         let sql = bind(&threads, "SQL", read.sql_addr).await?;
         let web = bind(&threads, "HTTP", read.http_addr).await?;
+        let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;
+        let (sql_addr, http_addr, status) = (local(&sql)?, local(&web)?, Arc::new(Status::new()));
+        let serving = AbortOnDropHandle::new(threads.door().spawn(serve_http(web, status.clone())));
         let (config, shares) = with_descriptors(read)?;
-        let node = Node::open(&config, shares.engine).await.map_err(StartError)?;
-        let places = Places { all: config.max_connections, reserved: config.reserved_connections };
-        let sessions = Sessions::new(places, reload::shown(&config));
-        let welcome = reload::welcome(&config).map_err(failed)?;
-        let password = match config.authentication {
-            Authentication::Trust => None,
-            Authentication::Password => {
-                password::ensure(&node.sql, &sessions, &config.data_dir).await.map_err(StartError)?
-            }
-        };
+        let ports = rpc.as_ref().map(|rpc| Ports { rpc, sql: sql_addr });
+        let node = Node::open(&config, shares.engine, ports).await.map_err(StartError)?;
         let shared = Arc::new(Shared {
-            node: node.sql.clone(),
-            sessions: sessions.clone(),
-            authentication: config.authentication,
+            welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
+            role: Role::new(node, config.clone(), reload::shown(&config)),
             mock_secret: rand::random(),
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
-            welcome: RwLock::new(Arc::new(welcome)),
+            relayed: AtomicUsize::new(0),
         });
-        let db = node.sql.db.clone();
-        let cluster = node.cluster.clone();
-        let ready = AtomicBool::new(true);
-        let sagas = node.sql.sagas.clone();
-        let status = Arc::new(Status { ready, sessions: sessions.clone(), db, cluster, sagas });
-        sql::saga_runner::start(&node.sql, &sessions, Arc::new(HttpCaller::new(&config.saga_urls)));
-        let router = http::router(status.clone());
-        let (sql_addr, http_addr) = (local(&sql)?, local(&web)?);
-        let listener = Listener::new(sql, shared.clone(), threads.clone());
-        let listening = threads.door().spawn(listener.run(Handle::current()));
-        let serving = threads.door().spawn(async move {
-            if let Err(error) = axum::serve(http::Port::new(web), router).await {
-                tracing::error!(%error, "the HTTP port failed");
-            }
-        });
+        let running = Some(run_role(&shared.role).await?);
+        let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });
+        let node = &shared.role.node;
+        if let Some((net, rpc)) = node.net.as_ref().zip(rpc) {
+            net.serve(&node.cluster, rpc, Box::new(Guests(Arc::downgrade(&listener))));
+        }
+        let accepting =
+            AbortOnDropHandle::new(listener.threads.door().spawn(Listener::clone(&listener).run(sql)));
+        status.get_or_init(|| shared.clone());
+        let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
             sql_addr,
             http_addr,
             password,
             shared,
             config,
-            read: read.clone(),
-            node,
-            threads,
-            status,
-            listening,
+            read,
+            running,
+            listener,
+            accepting,
             serving,
         })
     }
 
-    /// The SQL layer, for what runs inside the process.
-    pub(crate) fn sql(&self) -> &Arc<SqlNode> {
-        &self.node.sql
+    /// Waits until the node cannot go on, and says why.
+    async fn failure(&mut self) -> StartError {
+        let expelled = async {
+            match &self.shared.role.node.net {
+                Some(net) => net.expelled().await,
+                None => std::future::pending().await,
+            }
+        };
+        let Some(running) = &mut self.running else { return failed("the node has stopped") };
+        let ended = tokio::select! {
+            refusal = expelled => return failed(refusal),
+            ended = running => ended,
+        };
+        self.running = None;
+        ended.map_or_else(failed, |ended| failed(ended.err().unwrap_or_default()))
     }
 
-    pub(crate) fn sessions(&self) -> &Arc<Sessions> {
-        &self.shared.sessions
-    }
-
-    /// Lets no one in any more, ends the sessions with 57P01 and closes the node.
+    /// Lets no one in any more, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
     pub async fn shutdown(self) -> Result<(), StartError> {
-        self.status.ready.store(false, Ordering::Release);
-        self.listening.abort();
-        // Their sessions end with the others.
-        self.node.sql.sagas.close();
-        let sessions = self.sessions();
-        sessions.close();
-        sessions.terminate_all();
-        let end = tokio::time::Instant::now() + DRAIN;
-        while !sessions.is_empty() && tokio::time::Instant::now() < end {
-            tokio::time::sleep(DRAIN_POLL).await;
-        }
-        drop(self.threads);
-        self.serving.abort();
-        self.node.close().await.map_err(StartError)
+        let Server { shared, running, listener, accepting, serving, .. } = self;
+        shared.role.close();
+        drop(accepting);
+        let ended = match running {
+            Some(running) => running.await.map_err(failed).and_then(|ended| ended.map_err(StartError)),
+            None => Ok(()),
+        };
+        until(DRAIN, || shared.relayed.load(Relaxed) == 0).await;
+        until(LAST_WORDS, || listener.threads.connections() == 0).await;
+        drop((listener, serving));
+        let closed = shared.role.node.close().await.map_err(StartError);
+        ended.and(closed)
     }
 
     /// What `start` prints.
@@ -153,6 +146,10 @@ impl Server {
             config.data_dir.display(),
             self.sql_addr,
         );
+        if let Some(net) = &self.shared.role.node.net {
+            let (id, cluster) = (net.identity().id().0, net.identity().cluster());
+            text.push_str(&format!("  node        {id} of cluster {cluster}, rpc {}\n", net.address()));
+        }
         match (config.authentication, &self.password) {
             (Authentication::Trust, _) => text.push_str("  security    none: no passwords, no TLS\n"),
             (_, Some(_)) => text
@@ -163,10 +160,52 @@ impl Server {
     }
 }
 
+/// Starts to follow the lease. If this node has it already, returns when sessions can run.
+async fn run_role(role: &Arc<Role>) -> Result<JoinHandle<Result<(), String>>, StartError> {
+    let (mut serving, leads) = (role.serving(), role.node.cluster.leader().is_some());
+    let mut running = tokio::spawn(role.clone().run());
+    tokio::select! {
+        _ = serving.wait_for(|now| !leads || matches!(now, Serving::Here(_) | Serving::At(..))) => Ok(running),
+        ended = &mut running => Err(ended.map_or_else(failed, |ended| failed(ended.err().unwrap_or_default()))),
+    }
+}
+
+/// Takes what other nodes bring to the rpc port for the layers above the cluster.
+struct Guests(Weak<Listener>);
+
+impl Host for Guests {
+    fn client(&self, link: Link) {
+        if let Some(listener) = self.0.upgrade() {
+            Listener::clone(&listener).take(link);
+        }
+    }
+
+    fn query(&self, link: Link) {
+        if let Some(listener) = self.0.upgrade()
+            && let Some(following) = listener.shared.role.following()
+        {
+            listener.elsewhere.spawn(following.serve(link));
+        }
+    }
+
+    fn needs(&self) -> Vec<String> {
+        self.0.upgrade().map(|listener| listener.shared.role.node.store.features()).unwrap_or_default()
+    }
+}
+
+async fn serve_http(port: TcpListener, status: Arc<Status>) {
+    if let Err(error) = axum::serve(http::Port::new(port), http::router(status)).await {
+        tracing::error!(%error, "the HTTP port failed");
+    }
+}
+
 /// The configuration with as many clients as there are descriptors for.
 fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
     let limit = machine::file_limit().map_err(failed)?;
-    let (shares, wanted) = (Shares::of(limit, config.max_connections), config.max_connections);
+    // A client that is handed on takes two.
+    let (each, wanted) = (if config.cluster.is_some() { 2 } else { 1 }, config.max_connections);
+    let shares = Shares::of(limit, wanted.saturating_mul(each));
+    let shares = Shares { sessions: shares.sessions / each, ..shares };
     if shares.sessions < wanted {
         tracing::warn!(
             limit,
@@ -181,6 +220,11 @@ fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
 async fn bind(threads: &NetworkThreads, name: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
     let bound = threads.door().spawn(TcpListener::bind(address)).await.map_err(failed)?;
     bound.map_err(|error| StartError(format!("cannot listen on {address} ({name}): {error}")))
+}
+
+fn bind_rpc(address: SocketAddr) -> Result<std::net::TcpListener, StartError> {
+    let bound = std::net::TcpListener::bind(address);
+    bound.map_err(|error| StartError(format!("cannot listen on {address} (rpc): {error}")))
 }
 
 fn local(listener: &TcpListener) -> Result<SocketAddr, StartError> {
@@ -210,14 +254,22 @@ async fn run_with(
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
     let mut hangup = signal(SignalKind::hangup()).map_err(failed)?;
-    let mut server = Server::start(&config).await?;
+    let is_alone = config.cluster.is_none();
+    let mut server = tokio::select! {
+        server = Server::start(&config) => server?,
+        // Looking for a cluster may take a minute.
+        _ = terminate.recv(), if !is_alone => return Ok(()),
+        _ = interrupt.recv(), if !is_alone => return Ok(()),
+    };
+    let role = server.shared.role.clone();
     let serve = async {
         let more = prepare(&server).await?;
         print(&(server.status_block() + &more));
         loop {
             tokio::select! {
                 _ = hangup.recv() => {}
-                () = server.sessions().reload_asked() => {}
+                () = role.reload.notified() => {}
+                failure = server.failure() => return Err(failure),
             }
             server.reload(options.clone());
         }
@@ -233,7 +285,7 @@ async fn run_with(
 }
 
 /// Writes to standard output; a closed one is no reason to stop.
-fn print(text: &str) {
+pub(crate) fn print(text: &str) {
     use std::io::Write;
     let _ = std::io::stdout().write_all(text.as_bytes());
 }

@@ -3,7 +3,7 @@
 //! | File | Content |
 //! |---|---|
 //! | `STORE` | `phantomdb-store <format>`: 1 or 2. Written when the first start is done |
-//! | `FEATURES` | for each feature of its catalog that a reader must know a line: its name, a blank, the version of PhantomDB that named it |
+//! | `FEATURES` | for each feature that a reader must know, of its catalog or `cluster`, a line: its name, a blank, the version of PhantomDB that named it |
 //!
 //! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
 //! changes. So a directory becomes format 2 when it is opened; nothing else in it has to change for that.
@@ -18,7 +18,14 @@ use std::path::{Path, PathBuf};
 use storage::vfs::{RealVfs, Vfs, read_file, replace_file};
 
 const WORD: &str = "phantomdb-store";
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The directory is a member's. A build that does not know that would take it for the whole database.
+const CLUSTER: &str = "cluster";
+
+/// The features that this build can read.
+pub(crate) fn known() -> impl Iterator<Item = &'static str> {
+    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER])
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Format {
@@ -51,7 +58,7 @@ impl Store {
         let mut features = BTreeMap::new();
         for line in read(&dir.join("FEATURES"))?.unwrap_or_default().lines() {
             let (name, version) = line.split_once(' ').unwrap_or((line, "of another version"));
-            if !FEATURES.iter().any(|known| known.name == name) {
+            if !known().any(|known| known == name) {
                 return Err(format!(
                     "{} was written by a newer version: it has {name}, written by PhantomDB {version}, which this \
                      PhantomDB {VERSION} does not know",
@@ -87,20 +94,37 @@ impl Store {
         let text = format!("{WORD} {}\n", Format::Two as u32);
         replace_file(&RealVfs, &self.dir.join("STORE"), text.as_bytes())
     }
-}
 
-impl Requirements for Store {
-    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
+    /// The directory has become a member's, whose data may come without a first start.
+    pub(crate) fn joins(&self) -> storage::Result<()> {
+        self.name(CLUSTER).and_then(|()| self.complete())
+    }
+
+    pub(crate) fn features(&self) -> Vec<String> {
+        self.state.lock().features.keys().cloned().collect()
+    }
+
+    pub(crate) fn names(&self, feature: &str) -> bool {
+        self.state.lock().features.contains_key(feature)
+    }
+
+    fn name(&self, feature: &str) -> storage::Result<()> {
         let mut state = self.state.lock();
-        if state.features.contains_key(feature.name) {
+        if state.features.contains_key(feature) {
             return Ok(());
         }
         let mut features = state.features.clone();
-        features.insert(feature.name.to_owned(), VERSION.to_owned());
+        features.insert(feature.to_owned(), VERSION.to_owned());
         let lines: String = features.iter().map(|(name, version)| format!("{name} {version}\n")).collect();
         replace_file(&RealVfs, &self.dir.join("FEATURES"), lines.as_bytes())?;
         state.features = features;
         Ok(())
+    }
+}
+
+impl Requirements for Store {
+    fn require(&self, feature: &'static Feature) -> storage::Result<()> {
+        self.name(feature.name)
     }
 }
 

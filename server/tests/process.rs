@@ -5,6 +5,7 @@
 mod busy;
 mod cancel;
 mod clients;
+mod cluster;
 mod files;
 mod harness;
 mod reload;

@@ -32,6 +32,15 @@ pub fn txn_error(error: txn::Error) -> SqlError {
         Error::LockNotAvailable { .. } => {
             SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")
         }
+        Error::LeadLost => SqlError::new(
+            SqlState::SERIALIZATION_FAILURE,
+            "could not serialize access due to a change of the leader",
+        )
+        .with_hint("The transaction might succeed if retried."),
+        Error::OutcomeUnknown => {
+            SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the outcome of the commit is unknown")
+                .with_detail("The node stopped or lost the lead while the commit was on its way.")
+        }
         Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         Error::ReadOnly => SqlError::new(
             SqlState::READ_ONLY_SQL_TRANSACTION,

@@ -5,7 +5,7 @@ use futures::future::BoxFuture;
 use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Stream};
 use std::sync::Arc;
 use storage::vfs::SimVfs;
-use txn::{Limits, Participant, TxnDb};
+use txn::{Limits, TxnDb};
 
 struct Four;
 
@@ -55,8 +55,7 @@ impl Cluster for Four {
 
 #[tokio::test]
 async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() {
-    let participant = Participant::new(&Limits::default());
-    let db = TxnDb::new(store(SimVfs::new(1), participant.clone()), participant, Limits::default()).unwrap();
+    let db = TxnDb::new(store(SimVfs::new(1)), Limits::default()).unwrap();
     let node = sql::start(db, options(Arc::new(Four))).await.unwrap();
     let mut client = Client::new(&node, &sessions(), "postgres");
     client.rows("CREATE ROLE ann; CREATE ROLE watcher IN ROLE pg_read_all_stats; SET ROLE watcher").await;

@@ -1,6 +1,5 @@
 //! A node in memory, with its log on a simulated disk, and clients of it without a wire.
 
-use cluster::RangeHandler;
 use sql::exec::access::RowSink;
 use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
@@ -17,24 +16,22 @@ use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
-use txn::{Limits, Participant, TxnDb};
+use txn::{Limits, TxnDb};
 
 /// What clients say that they come from.
 pub(crate) const CLIENT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 1));
 
 pub(crate) async fn start(disk: SimVfs) -> Arc<SqlNode> {
-    let limits = Limits::default();
-    let participant = Participant::new(&limits);
-    let db = TxnDb::new(store(disk, participant.clone()), participant, limits).unwrap();
+    let db = TxnDb::new(store(disk), Limits::default()).unwrap();
     sql::start(db, options(Arc::new(Alone))).await.unwrap()
 }
 
-pub(crate) fn store(disk: SimVfs, handler: Arc<impl RangeHandler>) -> Arc<cluster::Node> {
+pub(crate) fn store(disk: SimVfs) -> cluster::Leader {
     let small = LogOptions { segment_bytes: 1 << 20, ..LogOptions::default() };
     let log = RaftLog::open(Arc::new(disk), Path::new("/log"), small).unwrap();
     let engine = Arc::new(AnyEngine::from(MemEngine::new()));
     let env = Arc::new(cluster::SystemEnv::default());
-    cluster::Node::start(cluster::NodeOptions::default(), engine, log, handler, env).unwrap()
+    cluster::Node::start(cluster::NodeOptions::default(), engine, log, env).unwrap().leader().unwrap()
 }
 
 pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {

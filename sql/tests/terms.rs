@@ -8,7 +8,7 @@ use sql::shared::{Alone, Sessions};
 use std::sync::Arc;
 use std::time::Instant;
 use storage::vfs::SimVfs;
-use txn::{Limits, Participant, TxnDb};
+use txn::{Limits, TxnDb};
 
 /// Another system that never answers.
 struct Silent;
@@ -20,11 +20,9 @@ impl Caller for Silent {
 }
 
 /// Prints how long it takes; run with `--nocapture`.
-async fn begin(store: &Arc<cluster::Node>, participant: &Arc<Participant>) -> (Arc<SqlNode>, Arc<Sessions>) {
-    let db = TxnDb::new(store.clone(), participant.clone(), Limits::default()).unwrap();
-    let began = Instant::now();
+async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
+    let db = TxnDb::new(store.clone(), Limits::default()).unwrap();
     let (node, sessions) = (sql::start(db, options(Arc::new(Alone))).await.unwrap(), sessions());
-    eprintln!("sql::start: {:?}", began.elapsed());
     sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
     (node, sessions)
 }
@@ -67,13 +65,12 @@ async fn work(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Vec<Client> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
-    let participant = Participant::new(&Limits::default());
-    let store = store(SimVfs::new(1), participant.clone());
-    let (node, sessions) = begin(&store, &participant).await;
+    let store = store(SimVfs::new(1));
+    let (node, sessions) = begin(&store).await;
     let clients = work(&node, &sessions).await;
     end(node, sessions, clients).await;
 
-    let (node, sessions) = begin(&store, &participant).await;
+    let (node, sessions) = begin(&store).await;
     let mut client = Client::new(&node, &sessions, "postgres");
     assert_eq!(client.rows("SELECT count(*) FROM pg_class WHERE relname LIKE 'mine%'").await, "0");
     client.rows("COMMIT PREPARED 'left'").await;
@@ -84,9 +81,8 @@ async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_outlives_a_term_in_which_every_proposal_fails() {
-    let participant = Participant::new(&Limits::default());
-    let store = store(SimVfs::new(1), participant.clone());
-    let (node, sessions) = begin(&store, &participant).await;
+    let store = store(SimVfs::new(1));
+    let (node, sessions) = begin(&store).await;
     let clients = work(&node, &sessions).await;
     store.shutdown().unwrap();
     assert!(Client::new(&node, &sessions, "postgres").query("CREATE TABLE late (a int)").await.is_err());

@@ -23,6 +23,9 @@ pub enum Error {
     /// A file was written by a newer version of the program.
     #[error("\"{}\" has format version {found}, this version of phantomdb reads up to {supported}", path.display())]
     NewerFormat { path: PathBuf, found: u32, supported: u32 },
+    /// Another node of the cluster could not read what was to be written.
+    #[error("{feature} cannot be used before node {node} runs a newer version of phantomdb")]
+    NewerThanNode { feature: &'static str, node: u64 },
     /// Another process holds the data directory.
     #[error("data directory \"{}\" is in use by another process", path.display())]
     InUse { path: PathBuf },

@@ -1,5 +1,5 @@
 //! The sorted export file: keys in order with their values, checked block by block, the same for every engine.
-//! Snapshots of ranges and backups will be such files; bulk loads are staged files of the engine itself.
+//! Snapshots arrive in such files; bulk loads are staged files of the engine itself.
 //!
 //! | part | bytes | meaning |
 //! |---|---|---|

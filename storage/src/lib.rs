@@ -7,8 +7,7 @@
 //!    `engine::lsm` (RocksDB) keeps them on disk, `engine::mem` is the oracle of the tests.
 //! 3. `mvcc` is the shape of a versioned key: user key, then the inverted timestamp.
 //! 4. `key` encodes columns so that bytes sort as values do; `row` is the row format `row1`.
-//! 5. `kvf` is the sorted export file, in which snapshots of ranges and backups travel. Neither is built yet:
-//!    only its tests write one.
+//! 5. `kvf` is the sorted export file, in which a snapshot arrives at another node.
 //!
 //! Every file access but RocksDB's own goes through `vfs`, which has a simulated twin that loses
 //! power, tears writes and runs out of space.

@@ -95,8 +95,11 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                 take_back_later(commit, traces, pin);
                 return Err(error);
             }
-            // The node stops; the next one to serve the ranges goes by what it finds.
-            Err(Refused::Unknown(error)) => return Err(error),
+            // The next one to serve the ranges goes by what it finds.
+            Err(Refused::Unknown(error)) => {
+                abandon(&commit);
+                return Err(error);
+            }
         }
     };
     match db.participant.planted.has(Bug::CommittedLocksBlock) {
@@ -105,6 +108,13 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
     }
     db.resolver.add(&db, traces);
     Ok(())
+}
+
+/// Parts of the commit may be in the engine. Those who wait for it may go on only when their reads fail anyway.
+fn abandon(commit: &Stamped) {
+    if commit.db.backend.is_over() {
+        commit.release();
+    }
 }
 
 /// What the commit will leave behind if its keys lie so. The anchor has no lock: its record is there.
@@ -243,8 +253,8 @@ fn take_back_later(commit: Stamped, traces: Traces, pin: crate::pins::Pin) {
                 // What has not happened must not be read.
                 Err(Error::DiskFull) => block_on(commit.db.backend.pause(TAKE_BACK_PAUSE)),
                 Err(error) => {
-                    tracing::warn!(%error, "a commit that has not happened is taken back at the next start");
-                    return;
+                    tracing::warn!(%error, "a commit that has not happened is taken back by the next leader");
+                    return abandon(&commit);
                 }
             }
         }

@@ -53,6 +53,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
         batches.into_iter().map(|(route, batch)| self.propose(route, batch)).collect()
     }
+    /// Whether a batch may name staged files. Other nodes would not have them.
+    fn loads_files(&self) -> bool {
+        true
+    }
+    /// Whether the lease has ended under which all of this runs: nothing is proposed or answered any more.
+    fn is_over(&self) -> bool {
+        false
+    }
     /// Runs work that takes long and may wait for the disk and for proposals, later and elsewhere.
     fn spawn(&self, job: Box<dyn FnOnce() + Send>);
     /// Lets time pass before something is tried again.

@@ -241,8 +241,12 @@ impl TxnDb {
         Ok(seen)
     }
 
-    /// Fails if versions that a snapshot at `ts` needs may have been removed before now.
+    /// Fails if versions that a snapshot at `ts` needs may have been removed before now, or if the engine has become
+    /// another leader's.
     pub(crate) fn check_age(&self, ts: Ts) -> Result<()> {
+        if self.backend.is_over() {
+            return Err(Error::LeadLost);
+        }
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }
     }
 

@@ -49,6 +49,9 @@ pub enum Error {
     /// The node stopped, or lost the lead, while the commit was on its way: it may have happened.
     #[error("outcome of the commit is unknown")]
     OutcomeUnknown,
+    /// The node has lost the lead; nothing of the transaction has happened. Run it again.
+    #[error("this node has lost the lead")]
+    LeadLost,
     /// The stored image of a detached transaction cannot be read.
     #[error("damaged image of a prepared transaction")]
     DamagedImage,
@@ -70,6 +73,7 @@ impl Error {
             Error::WriteConflict { .. }
             | Error::ReadConflict { .. }
             | Error::Deadlock { .. }
+            | Error::LeadLost
             | Error::Cluster(_) => true,
             Error::Storage(source) => source.retry(),
             _ => false,

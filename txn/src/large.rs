@@ -18,8 +18,7 @@
 //!    to the data space, file by file, and removed area and record in one batch. Moving a write twice
 //!    changes nothing, so a restart begins again.
 //!
-//! Both ways the entries go by files that the log only names (`files`): once past the transaction's memory,
-//! once past everybody's.
+//! Both ways the entries go as sorted `files`: once past the transaction's memory, once past everybody's.
 //!
 //! A read costs one load more while no large transaction exists.
 

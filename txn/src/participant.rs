@@ -48,7 +48,7 @@ const CACHED_BATCH: usize = 256;
 /// transactions, the safe point.
 pub(crate) const RANGE: RangeId = cluster::keys::FIRST_DATA;
 
-/// What the range's transactions share; see the module header. Hand it to the node as its handler.
+/// What the range's transactions share; see the module header. It is the node's handler.
 pub struct Participant {
     pub(crate) highwater: HighWater,
     pub(crate) inflight: InFlight,
@@ -242,12 +242,6 @@ impl Participant {
         self.forget(&[Span { lo: vec![], hi: vec![] }], floor);
         self.highwater.raise_floor(floor);
         self.applied.fetch_max(floor.0, SeqCst);
-    }
-
-    /// The lease is lost: nothing remembered here is true any more.
-    pub(crate) fn on_lease_lost(&self) {
-        self.locks.forget_all();
-        self.forget(&[Span { lo: vec![], hi: vec![] }], Ts::ZERO);
     }
 }
 

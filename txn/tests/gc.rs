@@ -9,7 +9,7 @@ use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{AnyEngine, Engine as _};
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::SimVfs;
-use txn::{Key, Limits, Participant, TxnDb, TxnOptions};
+use txn::{Key, Limits, TxnDb, TxnOptions};
 
 const ROWS: u32 = 500;
 const ROW_BYTES: usize = 2000;
@@ -18,10 +18,9 @@ const ROUNDS: u64 = 120;
 fn start(dir: &Path, limits: &Limits) -> (Arc<Node>, Arc<TxnDb>) {
     let log = RaftLog::open(Arc::new(SimVfs::new(1)), Path::new("log"), LogOptions::default()).unwrap();
     let engine = Arc::new(AnyEngine::from(LsmEngine::open(dir, &LsmOptions::within(16 << 20)).unwrap()));
-    let participant = Participant::new(limits);
     let env = Arc::new(SystemEnv::default());
-    let node = Node::start(NodeOptions::default(), engine, log, participant.clone(), env).unwrap();
-    let db = TxnDb::new(node.clone(), participant, limits.clone()).unwrap();
+    let node = Node::start(NodeOptions::default(), engine, log, env).unwrap();
+    let db = TxnDb::new(node.leader().unwrap(), limits.clone()).unwrap();
     (node, db)
 }
 

@@ -9,10 +9,7 @@ use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{SimVfs, Vfs};
-use txn::{
-    Direction, Error, Key, KvBlock, Limits, LockMode, Lookup, Participant, Span, TxnDb, TxnOptions,
-    WaitPolicy,
-};
+use txn::{Direction, Error, Key, KvBlock, Limits, LockMode, Lookup, Span, TxnDb, TxnOptions, WaitPolicy};
 
 const ACCOUNTS: u32 = 8;
 const TRANSFERS: u32 = 40;
@@ -22,10 +19,9 @@ fn start(vfs: &SimVfs, engine: &MemEngine, limits: Limits) -> (Arc<Node>, Arc<Tx
     let disk: Arc<dyn Vfs> = Arc::new(vfs.clone());
     let log = RaftLog::open(disk, Path::new("log"), LogOptions::default()).unwrap();
     let engine = Arc::new(AnyEngine::from(engine.clone()));
-    let participant = Participant::new(&limits);
     let env = Arc::new(SystemEnv::default());
-    let node = Node::start(NodeOptions::default(), engine, log, participant.clone(), env).unwrap();
-    let db = TxnDb::new(node.clone(), participant, limits).unwrap();
+    let node = Node::start(NodeOptions::default(), engine, log, env).unwrap();
+    let db = TxnDb::new(node.leader().unwrap(), limits).unwrap();
     (node, db)
 }
 

@@ -1,24 +1,54 @@
-//! From the groups to the log: what they want written, in one record and one sync for all.
+//! From the groups to the log and to other nodes: what they want written, in one record and one sync for all, and what
+//! they have to say, in one frame for each node before the sync and one after it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use raft::eraftpb::{Entry, HardState};
+use raft::eraftpb::{HardState, Message, MessageType};
 use storage::engine::RangeId;
 use storage::log::{HardState as LogHardState, LogBatch, LogEntry};
 
 use super::{Driver, PlantedBug, Step};
-use crate::group::{Lease, from_raft};
+use crate::group::{Collected, Lead, from_raft};
+use crate::lease::nanos;
 use crate::limits::LOG_FULL_PAUSE;
 use crate::metrics::Counters;
-use crate::{Applied, ProposeError, Result};
+use crate::transport::Frame;
+use crate::{Applied, NodeId, ProposeError, Result};
 
-/// What is to be written for the groups. A moved commit index alone waits here for the next record:
+/// What is to be written and sent for the groups. A moved commit index alone waits here for the next record:
 /// losing it costs nothing, since whoever leads commits those entries again.
 #[derive(Default)]
 pub(super) struct Task {
     entries: Vec<(RangeId, Vec<LogEntry>)>,
     hard_states: BTreeMap<RangeId, HardState>,
     must_sync: bool,
+    /// Groups that wait to hear that all of it is durable.
+    collected: Vec<RangeId>,
+    /// Leave when the log has taken the entries: what it refuses must not reach anybody.
+    early: Outbox,
+    /// Leave after the sync.
+    late: Outbox,
+}
+
+/// Frames by the node that they go to.
+#[derive(Default)]
+struct Outbox(BTreeMap<NodeId, Vec<Frame>>);
+
+impl Outbox {
+    /// Raft makes a message of each proposal; those in a row become one, which is acknowledged once.
+    fn add(&mut self, range: RangeId, kept: u64, mut message: Message) {
+        let frames = self.0.entry(NodeId(message.to)).or_default();
+        if let Some(Frame::Raft { range: of, message: last, .. }) = frames.last_mut()
+            && *of == range
+            && [last.msg_type, message.msg_type] == [MessageType::MsgAppend; 2]
+            && (last.term, last.index + last.entries.len() as u64) == (message.term, message.index)
+        {
+            last.commit = message.commit;
+            message.take_entries().into_iter().for_each(|entry| last.entries.push(entry));
+        } else {
+            frames.push(Frame::Raft { range, kept, message });
+        }
+    }
 }
 
 impl Task {
@@ -26,18 +56,17 @@ impl Task {
         self.must_sync
     }
 
-    fn add(&mut self, range: RangeId, entries: Vec<Entry>, hard_state: Option<HardState>, must_sync: bool) {
-        if !entries.is_empty() {
-            self.entries.push((range, entries.into_iter().map(from_raft).collect()));
+    fn add(&mut self, range: RangeId, kept: u64, collected: Collected) {
+        if !collected.entries.is_empty() {
+            self.entries.push((range, collected.entries.into_iter().map(from_raft).collect()));
         }
-        if let Some(hard_state) = hard_state {
+        if let Some(hard_state) = collected.hard_state {
             self.hard_states.insert(range, hard_state);
         }
-        self.must_sync |= must_sync;
-    }
-
-    fn count(&self) -> u64 {
-        self.entries.iter().map(|(_, e)| e.len() as u64).sum()
+        self.must_sync |= collected.must_sync;
+        self.collected.push(range);
+        collected.early.into_iter().for_each(|message| self.early.add(range, kept, message));
+        collected.late.into_iter().for_each(|message| self.late.add(range, 0, message));
     }
 
     fn to_batch(&self) -> LogBatch {
@@ -56,17 +85,16 @@ impl<W> Driver<W> {
     /// Moves what the dirty groups want done into the task and the commits; a group with more than
     /// one helping of commits stays dirty.
     pub(super) fn collect(&mut self) {
-        for range in std::mem::take(&mut self.dirty) {
+        for range in std::mem::take(&mut self.work.dirty) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             group.queued = false;
-            let collected = group.collect();
+            if let Some(mut collected) = group.collect() {
+                self.work.commits.extend(collected.committed.drain(..).map(|entry| (range, entry)));
+                let kept = group.matched().map(|(_, matched)| matched).min().unwrap_or(0);
+                self.work.task.add(range, kept, collected);
+            }
             if group.has_more() {
                 self.touch(range);
-            }
-            if let Some(collected) = collected {
-                self.task.add(range, collected.entries, collected.hard_state, collected.must_sync);
-                self.commits.extend(collected.committed.into_iter().map(|entry| (range, entry)));
-                self.send(range, collected.messages);
             }
             self.check_lead(range);
         }
@@ -74,45 +102,77 @@ impl<W> Driver<W> {
 
     /// Appends the task. A full device refuses all of it and leaves the log as it was.
     pub(super) fn append(&mut self) -> Result<Step> {
-        let batch = self.task.to_batch();
-        let appended = self.log.lock().append(&batch);
+        let mut task = std::mem::take(&mut self.work.task);
+        if self.planted == Some(PlantedBug::SentBeforeRefused) {
+            self.send(&mut task.early);
+        }
+        let appended = self.log.lock().append(&task.to_batch());
         match appended {
             Ok(()) => {}
             Err(storage::Error::DiskFull { .. }) => {
-                self.refuse_task()?;
+                self.refuse(task)?;
                 return Ok(Step::Refused);
             }
             Err(e) => return Err(e.into()),
         }
-        Counters::add(&self.counters.entries, self.task.count());
-        let task = std::mem::take(&mut self.task);
-        self.written =
-            task.entries.iter().map(|(range, _)| *range).chain(task.hard_states.into_keys()).collect();
-        self.sync_due = true;
-        if self.planted == Some(PlantedBug::AnswerBeforeSync) {
-            self.answer_early();
+        let entries = task.entries.iter().map(|(_, entries)| entries.len() as u64).sum();
+        Counters::add(&self.shared.counters.entries, entries);
+        self.send(&mut task.early);
+        match self.planted {
+            Some(PlantedBug::AnswerBeforeSync) => self.answer_early(),
+            Some(PlantedBug::AckBeforeSync) => self.send(&mut task.late),
+            _ => {}
         }
+        self.work.unsynced = Some(task);
         Ok(Step::Appended)
     }
 
     pub(super) fn sync(&mut self) -> Result<()> {
         let begin = self.env.mono();
-        self.log.lock().sync()?;
-        Counters::add(&self.counters.fsyncs, 1);
-        Counters::add(&self.counters.sync_nanos, nanos(self.env.mono().saturating_sub(begin)));
-        self.sync_due = false;
-        for range in std::mem::take(&mut self.written) {
-            if let Some(group) = self.groups.get_mut(&range) {
-                group.persisted();
-                self.touch(range);
+        self.on_disk(|log| log.sync())?;
+        Counters::add(&self.shared.counters.fsyncs, 1);
+        Counters::add(&self.shared.counters.sync_nanos, nanos(self.env.mono().saturating_sub(begin)));
+        let Some(mut task) = self.work.unsynced.take() else { return Ok(()) };
+        self.send(&mut task.late);
+        task.collected.into_iter().for_each(|range| self.with_group(range, |group| group.persisted()));
+        Ok(())
+    }
+
+    /// Waits for the log's disk, under the eyes of the liveness.
+    pub(super) fn on_disk<T>(&self, wait: impl FnOnce(&mut storage::log::RaftLog) -> T) -> T {
+        self.shared.liveness.waits_for_disk(Some(self.env.mono()));
+        let outcome = wait(&mut self.log.lock());
+        self.shared.liveness.waits_for_disk(None);
+        outcome
+    }
+
+    /// The task has nothing that must be durable, and all before it is: its messages leave.
+    pub(super) fn pass_task(&mut self) {
+        for range in self.work.task.collected.drain(..) {
+            self.groups.entry(range).and_modify(|group| group.persisted());
+        }
+        for mut outbox in
+            [std::mem::take(&mut self.work.task.early), std::mem::take(&mut self.work.task.late)]
+        {
+            self.send(&mut outbox);
+        }
+    }
+
+    fn send(&mut self, outbox: &mut Outbox) {
+        for (to, frames) in std::mem::take(&mut outbox.0) {
+            let Some(network) = &self.network else { return };
+            if !self.is_receiving(to) && network.transport.send(to, frames).is_err() {
+                self.groups
+                    .values_mut()
+                    .filter(|group| group.leads())
+                    .for_each(|group| group.unreachable(to));
             }
         }
-        Ok(())
     }
 
     /// Writes what waits only for company: the commit indexes at shutdown.
     pub fn flush(&mut self) -> Result<()> {
-        if !self.task.hard_states.is_empty() {
+        if !self.work.task.hard_states.is_empty() {
             self.append()?;
             self.sync()?;
         }
@@ -127,52 +187,32 @@ impl<W> Driver<W> {
     /// Marks the end of the log, so that damage to its last record is told from a torn write. To be
     /// called when nothing has come for a moment, and at a clean end.
     pub fn seal(&mut self) -> Result<()> {
-        Ok(self.log.lock().seal()?)
+        Ok(self.on_disk(|log| log.seal())?)
     }
 
-    /// Nothing of the task is in the log: its groups go back to what is, all of which is applied, so
-    /// that nobody who waits for them will be. They are led again after a pause.
-    fn refuse_task(&mut self) -> Result<()> {
-        let task = std::mem::take(&mut self.task);
-        self.full_until = Some(self.env.mono() + LOG_FULL_PAUSE);
-        let ranges = task.entries.iter().map(|(range, _)| *range).chain(task.hard_states.into_keys());
-        for range in ranges.collect::<std::collections::BTreeSet<_>>() {
-            let Some(group) = self.groups.get_mut(&range) else { continue };
-            let applied = group.applied_index();
-            let lease = group.lease;
-            let origins: Vec<_> = group.abandon().collect();
-            for origin in origins {
-                self.answer(origin, Err(ProposeError::DiskFull));
-            }
-            let mut group = self.open_group(range, applied)?;
-            // No other node can lead a group of one voter: what was held is still held.
-            group.lease = if lease == Lease::Held { lease } else { Lease::None };
-            group.queued = self.dirty.contains(&range);
+    /// Nothing of the task is in the log, and nothing of it has left the node: its groups go back to what the log holds.
+    /// A node that is alone keeps its lease and leads them again after a pause; any other makes way for one with room.
+    fn refuse(&mut self, task: Task) -> Result<()> {
+        if self.full_until.replace(self.env.mono() + LOG_FULL_PAUSE).is_none() {
+            self.warn_of_full_disk();
+        }
+        let (is_alone, mut refused) = (self.is_alone(), vec![]);
+        let ranges: BTreeSet<_> = task.collected.into_iter().chain(task.hard_states.into_keys()).collect();
+        for range in ranges {
+            let Some(mut old) = self.groups.remove(&range) else { continue };
+            self.work.commits.retain(|(of, _)| *of != range);
+            let mut group = self.open_group(range, old.applied_index())?;
+            let logged = group.last_index();
+            let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
+            refused.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
+            group.lead = if is_alone && old.lead == Lead::Served { Lead::Served } else { Lead::None };
+            group.queued = old.queued;
             self.groups.insert(range, group);
         }
-        Ok(())
-    }
-
-    /// Entries that the engine holds durably need not stay in the log. Files go with the next sync, which
-    /// therefore is due: a full device may let no other record in. Without room for the record that says
-    /// so they stay until the next checkpoint.
-    pub(super) fn cut_log(&mut self) -> Result<()> {
-        for (range, durable) in std::mem::take(&mut self.durable) {
-            let Some(group) = self.groups.get_mut(&range) else { continue };
-            let to = match self.planted {
-                Some(PlantedBug::CutToApplied) => group.applied_index(),
-                _ => durable,
-            };
-            let mut log = self.log.lock();
-            match log.compact(range, to) {
-                Err(storage::Error::DiskFull { .. }) => continue,
-                other => other?,
-            }
-            if let Some(state) = log.state(range) {
-                group.compacted(state.truncated);
-            }
+        if !is_alone {
+            self.give_way();
         }
-        self.sync_due = true;
+        refused.into_iter().for_each(|(origin, error)| self.answer(origin, Err(error)));
         Ok(())
     }
 
@@ -185,8 +225,4 @@ impl<W> Driver<W> {
             );
         }
     }
-}
-
-pub(super) fn nanos(duration: std::time::Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,52 +1,77 @@
 //! From the log to the engine: committed entries as one batch, then the handler, then the answers.
 
-use raft::eraftpb::{Entry, EntryType};
-use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
+use raft::eraftpb::{ConfChangeV2, Entry};
+use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
 
-use super::append::nanos;
 use super::split::Halves;
 use super::{Driver, PlantedBug};
 use crate::command::Command;
-use crate::group::{Lease, Origin};
+use crate::group::Origin;
+use crate::keys::{self, META};
+use crate::lease::nanos;
 use crate::metrics::Counters;
-use crate::{Applied, Error, Result};
+use crate::{Applied, Descriptor, ProposeError, Result};
 
 /// A committed entry, ready to be applied.
 pub(super) struct Committed<W> {
     range: RangeId,
     state: ApplyState,
     batch: WriteBatch,
-    /// What becomes of the range, if the entry splits it.
-    halves: Option<Halves>,
+    change: Option<Change>,
     origin: Option<Origin<W>>,
     begins_lead: bool,
 }
 
+/// What an entry makes of its range, besides writing its batch.
+enum Change {
+    Split(Halves),
+    Replicas(ConfChangeV2, Descriptor),
+}
+
 impl<W> Driver<W> {
-    /// Applies everything committed. When the engine's device is full nothing has happened and the
-    /// call may be repeated.
+    /// Applies what is committed, up to an entry that changes its range: the next one has to find that in the engine. When
+    /// the engine's device is full nothing has happened and the call may be repeated.
     pub(super) fn apply(&mut self) -> Result<()> {
-        for (range, entry) in std::mem::take(&mut self.commits) {
+        while self.work.turn.last().is_none_or(|last| last.change.is_none())
+            && let Some((range, entry)) = self.work.commits.pop_front()
+        {
             let committed = self.committed(range, &entry)?;
-            self.turn.push(committed);
+            self.work.turn.push(committed);
         }
         let begin = self.env.mono();
-        self.write()?;
-        Counters::add(&self.counters.apply_nanos, nanos(self.env.mono().saturating_sub(begin)));
-        for committed in std::mem::take(&mut self.turn) {
+        self.write(&self.work.turn)?;
+        Counters::add(&self.shared.counters.apply_nanos, nanos(self.env.mono().saturating_sub(begin)));
+        for committed in std::mem::take(&mut self.work.turn) {
             self.applied_one(committed)?;
         }
-        self.grant_floors()
+        self.open_when_gathered()
     }
 
-    fn write(&self) -> Result<()> {
-        if self.planted == Some(PlantedBug::IndexApartFromData) {
-            return self.write_apart();
+    /// Applies entries of the log to the engine alone: no group is open yet.
+    pub(super) fn replay_entries(&self, range: RangeId, entries: impl Iterator<Item = Entry>) -> Result<()> {
+        let mut turn = vec![];
+        for entry in entries {
+            let command = Command::of_entry(range, &entry)?;
+            // The first descriptor of a range is written like any other key.
+            if !matches!(command, Command::Write(_)) {
+                self.write(&std::mem::take(&mut turn))?;
+            }
+            turn.push(self.effects(range, &entry, command)?);
         }
-        let mut turn = Vec::with_capacity(self.turn.len());
-        for committed in &self.turn {
+        self.write(&turn)
+    }
+
+    fn write(&self, entries: &[Committed<W>]) -> Result<()> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        if self.planted == Some(PlantedBug::IndexApartFromData) {
+            self.write_index_ahead(entries)?;
+        }
+        let mut turn = Vec::with_capacity(entries.len());
+        for committed in entries {
             turn.push((committed.range, &committed.batch, committed.state));
-            if let Some(halves) = &committed.halves {
+            if let Some(Change::Split(halves)) = &committed.change {
                 self.make_group(halves)?;
                 turn.push(halves.birth());
             }
@@ -56,76 +81,72 @@ impl<W> Driver<W> {
 
     /// Who waits for the entry, or its own bytes.
     fn committed(&mut self, range: RangeId, entry: &Entry) -> Result<Committed<W>> {
-        if entry.entry_type != EntryType::EntryNormal {
-            let what = format!("entry {} changes the replicas, which this version cannot", entry.index);
-            return Err(Error::Mismatch { range, what });
-        }
         let group = self.groups.get_mut(&range).expect("commits come from a group of this node");
         let mut lost = vec![];
         let waiting = group.waiting_for(entry, &mut lost);
         let begins_lead = group.begins_lead(entry);
-        for origin in lost {
-            self.answer(origin, Err(crate::ProposeError::Unknown));
-        }
+        lost.into_iter().for_each(|origin| self.answer(origin, Err(ProposeError::Unknown)));
         let (command, origin) = match waiting {
             Some(waiting) => (waiting.command, Some(waiting.origin)),
-            None => (Command::decode(range, &entry.data)?, None),
+            None => (Command::of_entry(range, entry)?, None),
         };
-        let (batch, halves) = match command {
+        Ok(Committed { origin, begins_lead, ..self.effects(range, entry, command)? })
+    }
+
+    fn effects(&self, range: RangeId, entry: &Entry, command: Command) -> Result<Committed<W>> {
+        let (batch, change) = match command {
             Command::Write(batch) => (batch, None),
             Command::Split(split) => {
                 let halves = self.halves(range, &split)?;
-                (halves.shrink(), Some(halves))
+                (halves.shrink(), Some(Change::Split(halves)))
+            }
+            Command::Replicas(change) => {
+                let descriptor = self.descriptor(range)?.changed(&change);
+                (descriptor.stored(), Some(Change::Replicas(change, descriptor)))
             }
         };
         let state = ApplyState { applied: entry.index, term: entry.term };
-        Ok(Committed { range, state, batch, halves, origin, begins_lead })
+        Ok(Committed { range, state, batch, change, origin: None, begins_lead: false })
     }
 
     fn applied_one(&mut self, committed: Committed<W>) -> Result<()> {
-        let Committed { range, state, batch, halves, origin, begins_lead } = committed;
-        let group = self.groups.get_mut(&range).expect("commits come from a group of this node");
-        group.applied(state.applied);
-        let held = group.lease == Lease::Held;
-        self.touch(range);
+        let Committed { range, state, batch, change, origin, begins_lead } = committed;
+        match change {
+            Some(Change::Split(halves)) => self.has_split(halves)?,
+            Some(Change::Replicas(change, descriptor)) => self.replicas_changed(&change, descriptor)?,
+            None => {}
+        }
+        self.with_group(range, |group| group.applied(state.applied));
         if !batch.is_empty() {
             self.applied_bytes += batch.as_bytes().len() as u64;
-            Counters::add(&self.counters.batches, 1);
-            Counters::add(&self.counters.bytes, batch.as_bytes().len() as u64);
-            if held {
-                self.handler.applied(range, state.applied, &batch);
-            }
+            Counters::add(&self.shared.counters.batches, 1);
+            Counters::add(&self.shared.counters.bytes, batch.as_bytes().len() as u64);
+            self.handler.applied(range, state.applied, &batch);
         }
-        if begins_lead {
-            self.begin_lead(range)?;
-        }
-        if let Some(halves) = halves {
-            self.has_split(halves)?;
+        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some());
+        if range == META && batch.iter().any(is_member) {
+            self.load_members()?;
         }
         match origin {
             Some(Origin::TsoLimit(limit)) => self.tso.raise(limit),
-            Some(Origin::Opening { tso }) => {
-                if let Some(opening) = tso {
-                    self.tso.open(opening.stored, opening.limit);
-                }
-                self.opened(range)?;
-            }
+            Some(Origin::Descriptor) => self.begin_lead(range, state.term)?,
+            Some(Origin::Opening { stored, limit }) => self.serve(stored, limit)?,
             Some(client) => self.answer(client, Ok(Applied { range, index: state.applied })),
+            None if begins_lead => self.begin_lead(range, state.term)?,
             None => {}
         }
         Ok(())
     }
 
     /// The planted fault: index first, data after it.
-    fn write_apart(&self) -> Result<()> {
+    fn write_index_ahead(&self, entries: &[Committed<W>]) -> Result<()> {
         let nothing = WriteBatch::new();
-        let states: Vec<_> = self.turn.iter().map(|c| (c.range, &nothing, c.state)).collect();
+        let states: Vec<_> = entries.iter().map(|c| (c.range, &nothing, c.state)).collect();
         self.engine.apply(&states)?;
         // Stands for the checkpoint thread, which may come at any moment.
         if self.env.mono().as_millis().is_multiple_of(4) {
             self.engine.checkpoint()?;
         }
-        let data: Vec<_> = self.turn.iter().map(|c| (c.range, &c.batch, c.state)).collect();
-        Ok(self.engine.apply(&data)?)
+        Ok(())
     }
 }

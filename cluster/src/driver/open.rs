@@ -4,75 +4,116 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use protobuf::Message as _;
 use raft::eraftpb::ConfState;
-use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, WriteBatch};
-use storage::log::{GroupState, HardState, LogBatch, LogEntry};
+use storage::engine::{Engine as _, RangeId, Snapshot as _};
+use storage::log::{GroupState, HardState, LogBatch};
 
-use super::{Driver, Parts, append, share};
-use crate::command::Command;
-use crate::group::{Group, GroupLog};
-use crate::keys::{FIRST_DATA, META};
+use super::{Driver, Office, Parts, Shared, Work};
+use crate::group::{Group, GroupLog, to_raft};
+use crate::keys::{self, FIRST_DATA, META};
 use crate::limits::REPLAY_CHUNK_BYTES;
-use crate::{Error, Result};
+use crate::{Descriptor, Error, Liveness, NodeId, Result};
 
 impl<W> Driver<W> {
-    /// Opens what is on the disk, or makes the first two groups on an empty one. Reads the whole
-    /// unapplied log. Nothing is led before [`Driver::campaign_all`] and some turns.
+    /// Opens what is on the disk; on an empty one the founder makes the first two groups. Reads the whole
+    /// unapplied log. Nothing is led before a tick and some turns.
     pub fn open(parts: Parts) -> Result<Driver<W>> {
-        let Parts { node, engine, log, handler, env, tso, transport, planted } = parts;
+        let Parts { node, engine, log, handler, env, tso, network, planted } = parts;
+        let transport = network.as_ref().map(|network| network.transport.clone());
+        let shared = Arc::new(Shared {
+            ranges: Default::default(),
+            members: Default::default(),
+            liveness: Liveness::new(node, env.clone(), transport, planted),
+            followers: Default::default(),
+            counters: Default::default(),
+        });
         let mut driver = Driver {
             node,
             engine,
-            log: share(log),
+            log: Arc::new(Mutex::new(log)),
             handler,
             env,
             tso,
-            transport,
+            network,
+            shared,
             groups: BTreeMap::new(),
-            ranges: Default::default(),
-            counters: Default::default(),
-            dirty: vec![],
-            task: append::Task::default(),
-            written: vec![],
-            sync_due: false,
-            commits: vec![],
-            turn: vec![],
+            office: Office::Following,
+            timers: Default::default(),
+            transfers: BTreeMap::new(),
+            work: Work::default(),
             answers: vec![],
-            durable: vec![],
             full_until: None,
             applied_bytes: 0,
             planted,
         };
-        if driver.log.lock().groups().is_empty() {
+        driver.settle_inbox()?;
+        if driver.log.lock().groups().is_empty() && node == NodeId::FOUNDER {
             driver.bootstrap()?;
         }
         driver.check_engine()?;
-        driver.replay_all()?;
+        driver.open_all()?;
         Ok(driver)
+    }
+
+    /// A snapshot that was being installed is installed again; one that was arriving is thrown away.
+    fn settle_inbox(&self) -> Result<()> {
+        let Some(network) = &self.network else { return Ok(()) };
+        if let Some(marks) = network.inbox.decided()? {
+            self.finish_install(&network.inbox, &marks)?;
+        }
+        network.inbox.clear()
     }
 
     /// Opens every group, in the order of their ids: a range is born by an entry of one with a smaller id. One
     /// whose birth is in the log but not known as committed is opened when that is applied.
-    fn replay_all(&mut self) -> Result<()> {
+    pub(super) fn open_all(&mut self) -> Result<()> {
         let mut next = RangeId(0);
         loop {
             let groups = self.log.lock().groups();
-            let Some(range) = groups.into_iter().find(|range| *range >= next) else { return Ok(()) };
+            let Some(range) = groups.into_iter().find(|range| *range >= next) else { break };
             next = RangeId(range.0 + 1);
-            if range > FIRST_DATA && self.engine.snapshot().state(range)?.is_none() {
-                continue;
+            if range <= FIRST_DATA || self.engine.snapshot().state(range)?.is_some() {
+                self.open_range(range)?;
             }
-            let applied = self.replay(range)?;
-            let group = self.open_group(range, applied)?;
-            self.groups.insert(range, group);
         }
+        self.shared.liveness.opened(self.groups.get(&META).map(Group::term));
+        self.load_members()
     }
 
+    /// Replays what the engine lacks of a range, and opens its group.
+    pub(super) fn open_range(&mut self, range: RangeId) -> Result<()> {
+        let applied = self.replay(range)?;
+        self.shared.ranges.put(self.stored_descriptor(range)?);
+        let group = self.open_group(range, applied)?;
+        self.groups.insert(range, group);
+        Ok(())
+    }
+
+    /// The replicas are those of the descriptor, which the engine holds in step with `applied`. Before the first one is
+    /// written they are those of the founding.
     pub(super) fn open_group(&self, range: RangeId, applied: u64) -> Result<Group<W>> {
         let state = self.group_state(range)?;
-        let log = GroupLog::open(range, Arc::clone(&self.log), &state, applied)?;
+        let replicas = match self.stored_descriptor(range)? {
+            Some(descriptor) => descriptor.conf_state(),
+            None => ConfState::parse_from_bytes(&state.conf_state)
+                .map_err(|_| storage::Error::Malformed { what: "raft configuration" })?,
+        };
+        let log = GroupLog::open(range, Arc::clone(&self.log), (&state, replicas), applied)?;
         Group::open(self.node, log, applied)
+    }
+
+    /// The descriptor as the engine holds it; a range that was just founded has none.
+    pub(super) fn stored_descriptor(&self, range: RangeId) -> Result<Option<Descriptor>> {
+        let stored = keys::get(&self.engine.snapshot(), &keys::descriptor(range))?;
+        stored.map(|bytes| Descriptor::decode(&bytes)).transpose()
+    }
+
+    pub(super) fn descriptor(&self, range: RangeId) -> Result<Descriptor> {
+        Ok(self
+            .stored_descriptor(range)?
+            .ok_or(storage::Error::Malformed { what: "range without descriptor" })?)
     }
 
     /// One voter, nothing in the log: the groups every node begins with.
@@ -104,7 +145,7 @@ impl<W> Driver<W> {
     }
 
     /// Applies what was committed and did not survive in the engine; answers the applied index.
-    pub(super) fn replay(&self, range: RangeId) -> Result<u64> {
+    fn replay(&self, range: RangeId) -> Result<u64> {
         let state = self.group_state(range)?;
         let held = self.engine.snapshot().state(range)?.unwrap_or_default().applied;
         if held > state.last {
@@ -124,38 +165,11 @@ impl<W> Driver<W> {
                 let what = format!("entry {low} is missing from the raft log");
                 return Err(Error::Mismatch { range, what });
             }
-            applied = self.replay_chunk(range, &entries)?;
+            applied += entries.len() as u64;
+            self.replay_entries(range, entries.into_iter().map(to_raft))?;
         }
         tracing::info!(range = range.0, from = held, to = applied, "replayed");
         Ok(applied)
-    }
-
-    /// Applies the writes together, up to a split, which needs to find them in the engine.
-    fn replay_chunk(&self, range: RangeId, entries: &[LogEntry]) -> Result<u64> {
-        let mut writes: Vec<(WriteBatch, ApplyState)> = vec![];
-        let flush = |writes: &mut Vec<(WriteBatch, ApplyState)>| -> Result<()> {
-            if writes.is_empty() {
-                return Ok(());
-            }
-            let turn: Vec<_> = writes.iter().map(|(batch, state)| (range, batch, *state)).collect();
-            self.engine.apply(&turn)?;
-            writes.clear();
-            Ok(())
-        };
-        for entry in entries {
-            let state = ApplyState { applied: entry.index, term: entry.term };
-            match Command::decode(range, &entry.data)? {
-                Command::Write(batch) => writes.push((batch, state)),
-                Command::Split(split) => {
-                    flush(&mut writes)?;
-                    let halves = self.halves(range, &split)?;
-                    self.make_group(&halves)?;
-                    self.engine.apply(&[(range, &halves.shrink(), state), halves.birth()])?;
-                }
-            }
-        }
-        flush(&mut writes)?;
-        Ok(entries.last().map_or(0, |e| e.index))
     }
 
     fn group_state(&self, range: RangeId) -> Result<GroupState> {

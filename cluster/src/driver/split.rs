@@ -6,17 +6,17 @@
 //!    holds a range must find its group there. A crash leaves a group whose range is not in the engine yet;
 //!    it waits for the split to be applied again (`open`).
 //! 3. Both descriptors and the new range's apply state reach the engine in one batch with the entry itself.
-//! 4. The new range stands for election, and is served like any other that a node begins to lead.
+//! 4. The node that leads stands for election in the new range, and takes it into its lease (`office`).
 //!
 //! A new group's log begins behind an entry that nobody has: a replica without the keys needs a snapshot, the
 //! log alone would not bring them.
 
-use storage::engine::{ApplyState, RangeId, WriteBatch};
+use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
 use storage::log::{HardState, LogBatch};
 
-use super::Driver;
+use super::{Driver, Office};
 use crate::command::Split;
-use crate::{Descriptor, Error, Result, keys};
+use crate::{Descriptor, Result};
 
 /// Where a new range's log begins.
 const BIRTH: ApplyState = ApplyState { applied: 10, term: 5 };
@@ -37,33 +37,24 @@ impl Halves {
 
     /// The parent's part of the engine's batch.
     pub(super) fn shrink(&self) -> WriteBatch {
-        stored(&self.parent)
+        self.parent.stored()
     }
-}
-
-fn stored(descriptor: &Descriptor) -> WriteBatch {
-    let mut batch = WriteBatch::new();
-    keys::put(&mut batch, keys::descriptor(descriptor.range), &descriptor.encode());
-    batch
 }
 
 impl<W> Driver<W> {
     pub(super) fn halves(&self, range: RangeId, split: &Split) -> Result<Halves> {
-        let (parent, child) = self.stored_descriptor(range)?.split(&split.key, split.child)?;
-        Ok(Halves { birth: stored(&child), parent, child })
+        let (parent, child) = self.descriptor(range)?.split(&split.key, split.child)?;
+        Ok(Halves { birth: child.stored(), parent, child })
     }
 
     /// Gives the new range its group in the log. Doing it twice changes nothing.
     pub(super) fn make_group(&self, halves: &Halves) -> Result<()> {
-        let (parent, child) = (halves.parent.range, halves.child.range);
+        let child = halves.child.range;
         let mut log = self.log.lock();
         if log.state(child).is_some() {
             return Ok(());
         }
-        let what = || "a range without group splits".to_owned();
-        let voters = log.state(parent).ok_or_else(|| Error::Mismatch { range: parent, what: what() })?;
         let mut batch = LogBatch::new();
-        batch.conf_state(child, voters.conf_state.clone());
         batch.install_snapshot(child, BIRTH.applied, BIRTH.term);
         batch.hard_state(child, HardState { term: BIRTH.term, vote: 0, commit: BIRTH.applied });
         log.append(&batch)?;
@@ -76,16 +67,22 @@ impl<W> Driver<W> {
         let Halves { parent, child, .. } = halves;
         let range = child.range;
         tracing::info!(parent = parent.range.0, child = range.0, "a range has split");
-        if let Some(group) = self.groups.get_mut(&parent.range) {
+        self.with_group(parent.range, |group| {
             group.has_split();
+            // Followers can vote in the new range only when they have applied the split.
+            group.ping();
+        });
+        self.shared.ranges.put([parent, child]);
+        // After a crash the group may know more than its birth, also of further splits.
+        let mut unopened = Some(range);
+        while let Some(range) = unopened {
+            self.open_range(range)?;
+            let mut ranges = self.engine.ranges()?.into_iter().map(|(range, _)| range);
+            unopened = ranges.find(|range| !self.groups.contains_key(range));
         }
-        self.ranges.put([parent, child]);
-        // After a crash the group may know more than its birth.
-        let applied = self.replay(range)?;
-        let mut group = self.open_group(range, applied)?;
-        group.campaign()?;
-        self.groups.insert(range, group);
-        self.touch(range);
+        if !matches!(self.office, Office::Following) {
+            self.gather();
+        }
         Ok(())
     }
 }

@@ -1,17 +1,18 @@
 //! The log of one group as raft reads it: the tail that is not applied yet from memory, the rest
 //! from the node's log.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use storage::engine::RangeId;
 use storage::log::{EntryKind, GroupState, LogEntry, RaftLog};
 
 use crate::Result;
+use crate::limits::MAX_TURN_BYTES;
 
 /// The node's log. Only the loop thread locks it, so that the lock is never waited for.
 pub(crate) type SharedLog = Arc<Mutex<RaftLog>>;
@@ -27,14 +28,19 @@ pub(crate) struct GroupLog {
     last: (u64, u64),
     /// The newest entries without a gap, at least all that are not applied since the group was opened.
     tail: VecDeque<Entry>,
+    /// Bytes read from the node's log for followers in this turn. The next acknowledgement asks for more.
+    read: Cell<usize>,
 }
 
 impl GroupLog {
     /// Reads the group's state. `applied` lies at or below what was committed: an engine can hold an
     /// entry whose commit had not been written down when the power went.
-    pub(crate) fn open(range: RangeId, log: SharedLog, state: &GroupState, applied: u64) -> Result<GroupLog> {
-        let conf_state = ConfState::parse_from_bytes(&state.conf_state)
-            .map_err(|_| storage::Error::Malformed { what: "raft configuration" })?;
+    pub(crate) fn open(
+        range: RangeId,
+        log: SharedLog,
+        (state, conf_state): (&GroupState, ConfState),
+        applied: u64,
+    ) -> Result<GroupLog> {
         let hard_state = HardState {
             term: state.hard_state.term,
             vote: state.hard_state.vote,
@@ -54,6 +60,7 @@ impl GroupLog {
             truncated: state.truncated,
             last: (state.last, last_term),
             tail: VecDeque::new(),
+            read: Cell::new(0),
         })
     }
 
@@ -69,6 +76,10 @@ impl GroupLog {
         }
         self.tail.extend(entries.iter().cloned());
         self.last = self.tail.back().map_or(self.last, |e| (e.index, e.term));
+    }
+
+    pub(super) fn end_turn(&mut self) {
+        self.read.set(0);
     }
 
     pub(super) fn set_hard_state(&mut self, hard_state: HardState) {
@@ -90,9 +101,13 @@ impl GroupLog {
         let first = self.tail.front()?.index;
         let skip = usize::try_from(low.checked_sub(first)?).ok()?;
         let count = usize::try_from(high.saturating_sub(low)).ok()?;
-        let mut entries: Vec<Entry> = self.tail.iter().skip(skip).take(count).cloned().collect();
-        raft::util::limit_size(&mut entries, Some(max));
-        Some(entries)
+        let mut bytes = 0;
+        let fits = |entry: &&Entry| {
+            let before = bytes;
+            bytes += 1 + entry.data.len() as u64;
+            before == 0 || bytes <= max
+        };
+        Some(self.tail.iter().skip(skip).take(count).take_while(fits).cloned().collect())
     }
 }
 
@@ -106,7 +121,7 @@ impl Storage for GroupLog {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
         if low <= self.truncated.0 {
             return Err(StorageError::Compacted.into());
@@ -115,9 +130,20 @@ impl Storage for GroupLog {
         if let Some(entries) = self.in_tail(low, high, max) {
             return Ok(entries);
         }
-        let max = usize::try_from(max).unwrap_or(usize::MAX);
-        let entries = self.log.lock().entries(self.range, low, high, max).map_err(unreadable)?;
-        Ok(entries.into_iter().map(to_raft).collect())
+        if context.can_async() && self.read.get() >= MAX_TURN_BYTES {
+            return Err(StorageError::LogTemporarilyUnavailable.into());
+        }
+        // The tail may not be in the log yet.
+        let end = self.tail.front().map_or(high, |first| first.index.min(high));
+        let bytes = usize::try_from(max).unwrap_or(usize::MAX);
+        let stored = self.log.lock().entries(self.range, low, end, bytes).map_err(unreadable)?;
+        self.read.set(self.read.get() + stored.iter().map(|entry| entry.data.len()).sum::<usize>());
+        let mut entries: Vec<Entry> = stored.into_iter().map(to_raft).collect();
+        if entries.len() as u64 == end - low {
+            entries.extend(self.in_tail(end, high, max).unwrap_or_default());
+        }
+        raft::util::limit_size(&mut entries, Some(max));
+        Ok(entries)
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
@@ -146,6 +172,7 @@ impl Storage for GroupLog {
         Ok(self.last.0)
     }
 
+    /// Snapshots are of the whole node, and travel apart from raft (`crate::snapshot`).
     fn snapshot(&self, _: u64, _: u64) -> raft::Result<Snapshot> {
         Err(StorageError::SnapshotTemporarilyUnavailable.into())
     }
@@ -155,7 +182,7 @@ fn unreadable(error: storage::Error) -> raft::Error {
     StorageError::Other(Box::new(error)).into()
 }
 
-fn to_raft(entry: LogEntry) -> Entry {
+pub(crate) fn to_raft(entry: LogEntry) -> Entry {
     let entry_type = match entry.kind {
         EntryKind::Normal => EntryType::EntryNormal,
         EntryKind::ConfChange => EntryType::EntryConfChange,

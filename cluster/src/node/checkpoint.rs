@@ -7,7 +7,7 @@ use storage::engine::{AnyEngine, Engine as _, RangeId};
 
 use super::mailbox::Mailbox;
 use crate::Result;
-use crate::driver::Event;
+use crate::driver::{Event, Shared};
 use crate::limits::CHECKPOINT_EVERY;
 use crate::metrics::Counters;
 
@@ -26,7 +26,7 @@ struct Due {
 pub(super) struct Checkpointer {
     engine: Arc<AnyEngine>,
     mailbox: Arc<Mailbox>,
-    counters: Arc<Counters>,
+    shared: Arc<Shared>,
     every_bytes: u64,
     due: Mutex<Due>,
     bell: Condvar,
@@ -36,11 +36,11 @@ impl Checkpointer {
     pub(super) fn new(
         engine: Arc<AnyEngine>,
         mailbox: Arc<Mailbox>,
-        counters: Arc<Counters>,
+        shared: Arc<Shared>,
         every_bytes: u64,
     ) -> Checkpointer {
         let (due, bell) = (Mutex::default(), Condvar::new());
-        Checkpointer { engine, mailbox, counters, every_bytes, due, bell }
+        Checkpointer { engine, mailbox, shared, every_bytes, due, bell }
     }
 
     /// The loop has applied `bytes` more; `pressed` tells whether the log needs a cut now.
@@ -71,7 +71,7 @@ impl Checkpointer {
     /// Makes everything applied durable; answers how far each range now is.
     pub(super) fn checkpoint(&self) -> Result<Vec<(RangeId, u64)>> {
         self.engine.checkpoint()?;
-        Counters::add(&self.counters.checkpoints, 1);
+        Counters::add(&self.shared.counters.checkpoints, 1);
         let mut durable = vec![];
         for (range, _) in self.engine.ranges()? {
             if let Some(state) = self.engine.persisted(range)? {

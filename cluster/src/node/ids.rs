@@ -5,7 +5,7 @@ use std::ops::Range;
 use storage::engine::{Engine as _, WriteBatch};
 use tokio::sync::Mutex;
 
-use super::Node;
+use super::Leader;
 use crate::keys::{self, META};
 use crate::{Error, Result};
 
@@ -18,7 +18,7 @@ pub(super) struct Allocators {
 impl Allocators {
     pub(super) async fn allocate(
         &self,
-        node: &Node,
+        node: &Leader,
         name: &str,
         first: u64,
         count: u64,

@@ -8,8 +8,9 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::oneshot;
 
 use crate::driver::Event;
-use crate::limits::{MAX_BATCH_BYTES, MAX_QUEUED_BYTES};
-use crate::{Applied, ProposeError, Result};
+use crate::limits::{MAX_BATCH_BYTES, MAX_FRAME_QUEUE_BYTES, MAX_QUEUED_BYTES};
+use crate::transport::{Frame, Full};
+use crate::{Applied, NodeId, ProposeError, Result};
 
 /// Who waits for a proposal, and what it holds of the queue's budget.
 pub(super) struct Ticket {
@@ -29,6 +30,8 @@ pub(super) enum Ending {
 #[derive(Default)]
 struct Inner {
     events: Vec<Event<Ticket>>,
+    /// Of the frames among them.
+    frame_bytes: usize,
     ending: Option<Ending>,
     /// The loop sleeps and must be woken; otherwise it looks again by itself before it sleeps.
     asleep: bool,
@@ -78,6 +81,18 @@ impl Mailbox {
         self.post_all([event]);
     }
 
+    /// Hands over what another node has sent, unless too much of that waits.
+    pub(super) fn post_frames(&self, from: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
+        let mut inner = self.inner.lock();
+        if inner.frame_bytes > MAX_FRAME_QUEUE_BYTES {
+            return Err(Full);
+        }
+        inner.frame_bytes += frames.iter().map(Frame::bytes).sum::<usize>();
+        drop(inner);
+        self.post(Event::Frames(from, frames));
+        Ok(())
+    }
+
     /// Hands over several events, for one turn of the loop.
     pub(super) fn post_all(&self, events: impl IntoIterator<Item = Event<Ticket>>) {
         let mut inner = self.inner.lock();
@@ -104,6 +119,7 @@ impl Mailbox {
             }
             if !inner.events.is_empty() {
                 std::mem::swap(&mut inner.events, into);
+                inner.frame_bytes = 0;
                 return Ok(());
             }
             if let Some(ending) = inner.ending {
@@ -132,7 +148,7 @@ impl Mailbox {
     }
 
     fn refuse(&self, event: Event<Ticket>) {
-        if let Event::Propose { waiter, .. } | Event::Split { waiter, .. } = event {
+        if let Some(waiter) = event.into_waiter() {
             self.release(waiter.bytes);
             // The proposer may have stopped listening.
             let _ = waiter.sender.send(Err(ProposeError::ShuttingDown));

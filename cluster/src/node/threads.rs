@@ -3,12 +3,15 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use super::checkpoint::Checkpointer;
 use super::mailbox::{Ending, Mailbox, Ticket};
 use crate::driver::{Driver, Event, Step};
-use crate::limits::{ENGINE_FULL_PAUSE, MAX_TURN_BYTES, MAX_TURN_EVENTS, SEAL_AFTER};
+use crate::lease::nanos;
+use crate::limits::{ENGINE_FULL_PAUSE, MAX_TURN_BYTES, MAX_TURN_EVENTS, SEAL_AFTER, TICK};
 use crate::metrics::Counters;
+use crate::transport::Frame;
 use crate::{Env, Error, Result};
 
 /// The threads of a node.
@@ -24,11 +27,12 @@ impl Threads {
         mailbox: Arc<Mailbox>,
         checkpointer: Arc<Checkpointer>,
         env: Arc<dyn Env>,
+        tick_at: Option<Duration>,
     ) -> Result<Threads> {
         let own = Arc::clone(&checkpointer);
         let checkpoints = spawn("checkpoint", move || own.run())?;
         let own = Arc::clone(&checkpointer);
-        let turns = spawn("loop", move || Loop { driver, mailbox, checkpointer: own, env }.run())?;
+        let turns = spawn("loop", move || Loop { driver, mailbox, checkpointer: own, env, tick_at }.run())?;
         Ok(Threads { turns, checkpoints, checkpointer })
     }
 
@@ -61,14 +65,13 @@ fn fatal(thread: &str, what: &str) -> ! {
     std::process::abort()
 }
 
-/// Turns until every group leads: before any thread runs.
-pub(super) fn lead(driver: &mut Driver<Ticket>) -> Result<()> {
-    driver.campaign_all();
+/// Turns for as long as that gets the node anywhere without others: before any thread runs.
+pub(super) fn begin(driver: &mut Driver<Ticket>) -> Result<()> {
+    driver.step(Event::Tick);
     loop {
         match driver.advance()? {
             Step::Refused => return Err(super::device_full()),
-            Step::Idle if driver.leads_all() => return Ok(()),
-            Step::Idle => return Err(Error::NotReady),
+            Step::Idle => return Ok(()),
             Step::Appended | Step::Synced | Step::Applied => {}
         }
     }
@@ -79,39 +82,61 @@ struct Loop {
     mailbox: Arc<Mailbox>,
     checkpointer: Arc<Checkpointer>,
     env: Arc<dyn Env>,
+    /// `None`: the node has no network, and nothing of it is timed.
+    tick_at: Option<Duration>,
 }
 
 impl Loop {
     fn run(mut self) -> Result<()> {
-        let counters = self.driver.counters();
-        let mut events = vec![];
+        let (mut events, mut busy_at) = (vec![], self.env.mono());
         loop {
-            let nap = self.driver.wants_seal().then_some(SEAL_AFTER);
+            let seal_at = self.driver.wants_seal().then_some(busy_at + SEAL_AFTER);
+            let nap =
+                seal_at.into_iter().chain(self.tick_at).min().map(|at| at.saturating_sub(self.env.mono()));
             match self.mailbox.take(&mut events, nap) {
-                Ok(()) if events.is_empty() => self.driver.seal()?,
                 Ok(()) => {}
                 Err(Ending::Clean) => return self.finish(),
                 Err(Ending::Abrupt) => return Ok(()),
             }
-            let mut waiting = events.drain(..).peekable();
-            while waiting.peek().is_some() {
-                let begin = self.env.mono();
-                self.step_some(&mut waiting);
-                self.advance()?;
-                let nanos = self.env.mono().saturating_sub(begin).as_nanos();
-                Counters::add(&counters.turns, 1);
-                Counters::add(&counters.turn_nanos, u64::try_from(nanos).unwrap_or(u64::MAX));
+            let (now, is_quiet) = (self.env.mono(), events.is_empty());
+            if is_quiet && seal_at.is_some_and(|at| at <= now) {
+                self.driver.seal()?;
             }
+            // Behind the others: what has come may be the very thing that a timer waits for.
+            if self.tick_at.is_some_and(|at| at <= now) {
+                self.tick_at = Some(now + TICK);
+                events.push(Event::Tick);
+            }
+            let ended = self.turns(&mut events, now)?;
+            busy_at = if is_quiet { busy_at } else { ended };
         }
+    }
+
+    /// Works the events off; answers when it was done.
+    fn turns(&mut self, events: &mut Vec<Event<Ticket>>, mut begin: Duration) -> Result<Duration> {
+        let mut waiting = events.drain(..).peekable();
+        while waiting.peek().is_some() {
+            self.driver.shared().liveness.turns(Some(begin));
+            self.step_some(&mut waiting);
+            self.advance()?;
+            let (shared, end) = (self.driver.shared(), self.env.mono());
+            shared.liveness.turns(None);
+            Counters::add(&shared.counters.turns, 1);
+            Counters::add(&shared.counters.turn_nanos, nanos(end.saturating_sub(begin)));
+            begin = end;
+        }
+        Ok(begin)
     }
 
     /// Steps as many events as make up one log record and one engine batch.
     fn step_some(&mut self, waiting: &mut impl Iterator<Item = Event<Ticket>>) {
         let mut bytes = 0;
         for event in waiting.take(MAX_TURN_EVENTS) {
-            if let Event::Propose { batch, .. } = &event {
-                bytes += batch.as_bytes().len();
-            }
+            bytes += match &event {
+                Event::Propose { batch, .. } => batch.as_bytes().len(),
+                Event::Frames(_, frames) => frames.iter().map(Frame::bytes).sum(),
+                _ => 0,
+            };
             self.driver.step(event);
             if bytes >= MAX_TURN_BYTES {
                 break;
@@ -125,7 +150,10 @@ impl Loop {
             match self.driver.advance() {
                 Ok(Step::Idle) => break,
                 Ok(Step::Appended | Step::Synced) => {}
-                Ok(Step::Applied) => self.answer(),
+                Ok(Step::Applied) => {
+                    self.driver.shared().liveness.waits_for_disk(None);
+                    self.answer();
+                }
                 Ok(Step::Refused) => {
                     self.answer();
                     self.checkpointer.hurry();
@@ -153,16 +181,21 @@ impl Loop {
     fn pause(&mut self) {
         tracing::error!("no space left on device: the engine cannot apply and waits for room");
         self.mailbox.set_engine_full(true);
+        // For the other nodes this is a disk that has hung for long enough.
+        self.driver.shared().liveness.waits_for_disk(Some(Duration::ZERO));
         std::thread::sleep(ENGINE_FULL_PAUSE);
         self.mailbox.set_engine_full(false);
     }
 
     /// A clean end: engine durable, log cut to it and sealed.
     fn finish(mut self) -> Result<()> {
+        self.driver.leave();
+        self.answer();
         self.driver.flush()?;
         let durable = self.checkpointer.checkpoint()?;
         self.driver.step(Event::Durable(durable));
         while self.driver.advance()? != Step::Idle {}
+        self.answer();
         self.driver.seal()
     }
 }

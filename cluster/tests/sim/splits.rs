@@ -31,17 +31,23 @@ impl World {
             return;
         }
         let key = vec![3, self.random(256) as u8, self.random(256) as u8];
-        let Some(parent) = life.driver.ranges().find(&key) else { return };
+        let Some(parent) = life.driver.shared().ranges.find(&key) else { return };
         let child = RangeId(self.splits.next);
         self.splits.next += 1;
         if parent.span.lo != key {
-            life.driver.step(Event::Split { route: parent.route(), key, child, waiter: (child, SPLIT) });
+            life.driver.step(Event::Split {
+                term: life.lease.term(),
+                route: parent.route(),
+                key,
+                child,
+                waiter: (child, SPLIT),
+            });
         }
     }
 
     /// Compares the ranges that a recovery has found. One more than was answered may have been born.
     pub(crate) fn check_ranges(&mut self, life: &Life) -> Result<(), String> {
-        let found = life.driver.ranges().all();
+        let found = life.driver.shared().ranges.all();
         if let Some(lost) = self.splits.born.iter().find(|range| !found.contains_key(range)) {
             return Err(format!("range {} is lost", lost.0));
         }

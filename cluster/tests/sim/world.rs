@@ -7,11 +7,10 @@ use std::sync::Arc;
 
 use cluster::driver::{Driver, Event, Parts, PlantedBug, Step};
 use cluster::keys::META;
-use cluster::{Error, LocalTransport, NodeId, ProposeError, RangeHandler, Tso};
+use cluster::{Error, Lease, NodeId, ProposeError, RangeHandler, Tso};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use storage::Ts;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine, Op, RangeId, Space, WriteBatch};
 use storage::log::{LogOptions, RaftLog};
@@ -98,27 +97,18 @@ impl fmt::Display for Report {
 
 /// Notes what the driver says upwards.
 #[derive(Default)]
-struct Heard {
-    applied: BTreeSet<(RangeId, u64)>,
-    floors: Vec<Ts>,
-}
-
-#[derive(Default)]
-struct Handler(Mutex<Heard>);
+struct Handler(Mutex<BTreeSet<(RangeId, u64)>>);
 
 impl RangeHandler for Handler {
     fn applied(&self, range: RangeId, index: u64, _: &WriteBatch) {
-        self.0.lock().applied.insert((range, index));
+        self.0.lock().insert((range, index));
     }
-    fn lease_gained(&self, _: RangeId, floor: Ts) {
-        self.0.lock().floors.push(floor);
-    }
-    fn lease_lost(&self, _: RangeId) {}
 }
 
 /// The node while it lives.
 pub(crate) struct Life {
     pub(crate) driver: Driver<(RangeId, u64)>,
+    pub(crate) lease: Arc<Lease>,
     tso: Arc<Tso>,
     handler: Arc<Handler>,
     /// The oracle has asked for a higher limit.
@@ -283,7 +273,8 @@ impl World {
             if !deletes && self.rng.random_bool(0.2) {
                 batch = staged(&self.engine, &batch);
             }
-            life.driver.step(Event::Propose { route: range.into(), batch, waiter: (range, id) });
+            let term = life.lease.term();
+            life.driver.step(Event::Propose { term, route: range.into(), batch, waiter: (range, id) });
         }
     }
 
@@ -339,7 +330,7 @@ impl World {
                 }
                 Err(error) if id == SPLIT && error != ProposeError::Unknown => self.trace(&[range.0]),
                 Ok(applied) => {
-                    let heard = life.handler.0.lock().applied.contains(&(range, applied.index));
+                    let heard = life.handler.0.lock().contains(&(range, applied.index));
                     if !heard && self.planted.is_none() {
                         return Err(format!("command {id} answered before the handler heard of it"));
                     }
@@ -445,25 +436,21 @@ impl World {
             handler: handler.clone(),
             env: self.clock.clone(),
             tso: Arc::clone(&tso),
-            transport: Box::new(LocalTransport),
+            network: None,
             planted: self.planted,
         })?;
-        driver.campaign_all();
+        driver.step(Event::Tick);
         while driver.advance()? != Step::Idle {}
-        if !driver.leads_all() {
-            return Err(Error::NotReady);
-        }
+        let lease = driver.lease().ok_or(Error::NotReady)?.clone();
         // Everything in the log is applied: what no batch has named will not be named.
         self.engine.unstage(None)?;
-        Ok(Life { driver, tso, handler, asked, durable: None })
+        Ok(Life { driver, lease, tso, handler, asked, durable: None })
     }
 
     fn check(&mut self, life: Life) -> Result<Life, String> {
         self.report.unknown += self.model.recovered(&self.engine)?;
         self.check_ranges(&life)?;
-        for floor in &life.handler.0.lock().floors {
-            self.model.floor(*floor)?;
-        }
+        self.model.floor(life.lease.floor())?;
         let applied: Vec<u64> = life.driver.applied().into_iter().map(|(_, index)| index).collect();
         self.trace(&applied);
         Ok(life)

@@ -2,11 +2,14 @@
 
 use super::encode::{self, Severity};
 use super::input::Input;
-use super::listener::{Shared, Welcome};
+use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
-use super::startup::{Socket, Startup};
+use super::socket::Socket;
+use super::startup::Startup;
+use super::visit::Visitor;
 use crate::config::Authentication;
 use pgwire::messages::startup::Authentication as Request;
+use sql::node::SqlNode;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
 use std::io;
@@ -17,18 +20,17 @@ const PLUS: &str = "SCRAM-SHA-256-PLUS";
 
 /// The role and database of an authenticated client, or why not.
 pub(super) async fn authenticate(
-    socket: &mut Socket,
-    input: &mut Input,
-    out: &mut Vec<u8>,
-    (shared, welcome): (&Shared, &Welcome),
+    visitor: &mut Visitor,
+    shared: &Shared,
+    node: &SqlNode,
     startup: &Startup,
 ) -> io::Result<Result<Login, SqlError>> {
-    let login = match run::login(&shared.node, &startup.database, &startup.user) {
+    let login = match run::login(node, &startup.database, &startup.user) {
         Ok(login) => login,
         Err(error) => return Ok(Err(error)),
     };
-    if shared.authentication == Authentication::Password
-        && let Err(error) = scram(socket, input, out, (shared, welcome), startup, login.verifier()).await?
+    if shared.role.config.authentication == Authentication::Password
+        && let Err(error) = scram(visitor, shared, startup, login.verifier()).await?
     {
         return Ok(Err(error));
     }
@@ -45,18 +47,12 @@ fn malformed(message: &str) -> SqlError {
 
 /// The exchange of RFC 5802 in the messages of the wire protocol.
 async fn scram(
-    socket: &mut Socket,
-    input: &mut Input,
-    out: &mut Vec<u8>,
-    (shared, welcome): (&Shared, &Welcome),
+    Visitor { socket, input, out, arrival }: &mut Visitor,
+    shared: &Shared,
     startup: &Startup,
     verifier: Option<&str>,
 ) -> io::Result<Result<(), SqlError>> {
-    let hash = welcome.tls.as_ref().and_then(|tls| tls.certificate_hash.as_ref());
-    let binding = match (&*socket, hash) {
-        (Socket::Tls(_), Some(hash)) => Binding::Certificate(hash.clone()),
-        _ => Binding::None,
-    };
+    let binding = arrival.origin.certificate_hash.clone().map_or(Binding::None, Binding::Certificate);
     let plus = (binding != Binding::None).then_some(PLUS);
     let mechanisms = plus.into_iter().chain([PLAIN]).map(str::to_owned).collect();
     encode::authentication(out, &Request::SASL(mechanisms));

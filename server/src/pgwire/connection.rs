@@ -9,21 +9,23 @@
 //! silent, the loop also waits for notifications, termination and the idle timeouts.
 
 use super::again::Again;
-use super::auth::flush;
 use super::decode;
 use super::encode::{self, Severity};
 use super::input::{Frame, Input};
 use super::line::Line;
+use super::moving::{Rest, send};
 use super::row::FLUSH_BYTES;
-use super::startup::Socket;
+use super::socket::Socket;
+use super::tunnel::{self, Arrival, Origin, Want};
+use super::visit::{Visitor, terminated};
+use crate::role::Leading;
 use sql::resources::Aside;
 use sql::session::{Portal, Session, Step};
 use sql::settings::NoticeLevel;
-use sql::shared::{Phase, SessionHandle};
+use sql::shared::Phase;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -53,7 +55,18 @@ pub(super) struct Connection {
     pub(super) deadline: Option<Instant>,
     /// Where the connection is now.
     pub(super) place: Place,
-    line: Line,
+    origin: Origin,
+    pub(super) leading: Arc<Leading>,
+    pub(super) rest: Rest,
+}
+
+/// Why the thread of the network has done with a connection.
+enum Next {
+    /// A message may take long.
+    Apart(Frame, Left),
+    /// The session goes on at the next leader.
+    Moves(Want),
+    Ends,
 }
 
 /// Which thread a connection has.
@@ -99,12 +112,9 @@ async fn behind_others() {
 }
 
 impl Connection {
-    pub(super) fn new(
-        (socket, line): (Socket, Line),
-        input: Input,
-        out: Vec<u8>,
-        session: Session,
-    ) -> Connection {
+    pub(super) fn new(visitor: Visitor, session: Session, leading: Arc<Leading>) -> Connection {
+        let Visitor { mut socket, input, out, arrival } = visitor;
+        socket.lease = Some(leading.lease.clone());
         Connection {
             socket,
             input,
@@ -117,49 +127,60 @@ impl Connection {
             again: None,
             deadline: None,
             place: Place::Network,
-            line,
+            origin: arrival.origin,
+            leading,
+            rest: Rest::default(),
         }
     }
 
-    /// Serves until the client leaves or the session is ended. What takes long runs `elsewhere`.
-    pub(super) async fn serve(mut self, elsewhere: Handle) -> io::Result<()> {
+    /// Serves until the client leaves, or the session is ended or has to move. What takes long runs `elsewhere`.
+    pub(super) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<Visitor>> {
         self.socket.move_here()?;
         let outcome = loop {
             match self.serve_here().await {
-                Ok(Some((frame, left))) => {
+                Ok(Next::Apart(frame, left)) => {
                     let moved = elsewhere.spawn(Aside::new(self.message_apart(frame, left)));
                     let (connection, outcome) = moved.await.map_err(io::Error::other)?;
                     self = connection;
-                    if outcome.is_err() {
-                        break outcome;
+                    if let Err(error) = outcome {
+                        break Err(error);
                     }
                 }
-                Ok(None) => break Ok(()),
+                Ok(Next::Moves(want)) => break Ok(Some(want)),
+                Ok(Next::Ends) => break Ok(None),
                 Err(error) => break Err(error),
             }
         };
-        let is_short = self.session.ends_soon();
-        let close = async move { self.session.close().await };
+        let Connection { mut socket, input, out, mut session, origin, .. } = self;
+        let is_short = session.ends_soon();
+        let close = async move { session.close().await };
         if is_short {
             close.await;
         } else if let Err(error) = elsewhere.spawn(Aside::new(close)).await {
             tracing::error!(%error, "a session was not closed");
         }
-        outcome
+        socket.lease = None;
+        Ok(outcome?.map(|want| Visitor { socket, input, out, arrival: Arrival { origin, want } }))
     }
 
-    /// Answers messages up to one that may take long, and gives that one back; `None`: the end.
-    async fn serve_here(&mut self) -> io::Result<Option<(Frame, Left)>> {
+    /// Answers messages up to one that may take long.
+    async fn serve_here(&mut self) -> io::Result<Next> {
         loop {
             while !self.ending {
+                if self.has_to_go() {
+                    return Ok(Box::pin(self.go()).await?.map_or(Next::Ends, Next::Moves));
+                }
                 match self.input.frame() {
-                    Ok(Some(frame)) if frame.kind == b'X' => return self.flush_due().await.map(|()| None),
+                    Ok(Some(frame)) if frame.kind == b'X' => {
+                        return self.flush_due().await.map(|()| Next::Ends);
+                    }
                     Ok(Some(frame)) => {
+                        self.rest.wake(frame.kind, self.input.body(&frame));
                         self.session.handle().cancel.begin();
                         if let Some(left) = self.message_now(&frame) {
                             self.flush_due().await?;
                             if !self.is_short(&frame, &left) {
-                                return Ok(Some((frame, left)));
+                                return Ok(Next::Apart(frame, left));
                             }
                             self.message(&frame, left).await?;
                         }
@@ -169,12 +190,12 @@ impl Connection {
                 }
             }
             if self.ending {
-                return self.send().await.map(|()| None);
+                return self.send().await.map(|()| Next::Ends);
             }
             behind_others().await;
             self.flush_due().await?;
             if !self.wait().await? {
-                return Ok(None);
+                return Ok(Next::Ends);
             }
         }
     }
@@ -187,7 +208,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn send(&mut self) -> io::Result<()> {
+    pub(super) async fn send(&mut self) -> io::Result<()> {
         send(&mut self.socket, &mut self.out, self.session.handle()).await
     }
 
@@ -196,6 +217,13 @@ impl Connection {
         self.introduce();
         self.ready();
         self.flush_due().await
+    }
+
+    /// The client has been greeted by another leader, and is to notice nothing.
+    pub(super) async fn go_on(&mut self) -> io::Result<()> {
+        self.session.idle();
+        self.rest();
+        self.send().await
     }
 
     /// ParameterStatus and BackendKeyData.
@@ -232,13 +260,16 @@ impl Connection {
                 return Ok(true);
             }
         }
+        if self.has_to_go() {
+            return Ok(true);
+        }
         if handle.is_terminated() {
-            self.fatal(&SqlError::new(
-                SqlState::ADMIN_SHUTDOWN,
-                "terminating connection due to administrator command",
-            ));
-        } else if self.session.txn().phase() == Phase::Idle {
+            self.fatal(&terminated());
+        } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() {
             self.push_notifications();
+            if self.rest.is_resting {
+                self.rest();
+            }
             self.send().await?;
         }
         Ok(true)
@@ -446,12 +477,25 @@ impl Connection {
         if self.session.txn().phase() == Phase::Idle {
             self.push_notifications();
         }
-        self.line.follow(self.socket.tcp(), self.session.settings().live().keepalive);
+        self.follow_keepalive();
         if !self.ending {
             self.session.idle();
             encode::ready(&mut self.out, self.session.txn().status());
+            self.rest();
         }
         self.due = true;
+    }
+
+    /// The client's socket gets the session's settings, on the node that has it.
+    fn follow_keepalive(&mut self) {
+        let (had, asked) =
+            (tunnel::keepalive(self.origin.keepalive), self.session.settings().live().keepalive);
+        match self.socket.is_relayed {
+            _ if had == asked => return,
+            true => tunnel::Aside::Keepalive(asked).put(&mut self.out),
+            false => Line::of(had).follow(self.socket.tcp(), asked),
+        }
+        self.origin.keepalive = tunnel::numbers(asked);
     }
 
     fn push_notifications(&mut self) {
@@ -472,16 +516,6 @@ impl Connection {
             if NoticeLevel::of(notice.severity) >= least {
                 encode::notice(&mut self.out, notice.severity, &notice.error);
             }
-        }
-    }
-}
-
-/// Sends the output. A client that reads nothing keeps its session until that is terminated.
-pub(super) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
-    match session.or_terminated(pin!(flush(socket, out))).await {
-        Some(sent) => sent,
-        None => {
-            Err(io::Error::new(io::ErrorKind::ConnectionAborted, "terminated while the client read nothing"))
         }
     }
 }

@@ -1,11 +1,11 @@
 //! The COPY sub-protocols: CopyData both ways around a session's COPY.
 
-use super::connection::send;
 use super::decode;
 use super::encode::message;
 use super::input::Input;
+use super::moving::send;
 use super::row::FLUSH_BYTES;
-use super::startup::Socket;
+use super::socket::Socket;
 use sql::copy::{CopyDirection, CopyOut, CopyPlan, CopyRows, CopyStep};
 use sql::session::{Session, Step};
 use sql::{SqlError, SqlState};

@@ -30,6 +30,8 @@ pub(super) struct Frame {
 pub(super) struct Input {
     bytes: Vec<u8>,
     start: usize,
+    /// Bytes that came before those in the buffer.
+    before: u64,
 }
 
 fn violation(message: impl Into<String>) -> SqlError {
@@ -43,6 +45,17 @@ impl Input {
 
     pub(super) fn is_empty(&self) -> bool {
         self.start == self.bytes.len()
+    }
+
+    /// How many bytes of the connection have been handed out.
+    pub(super) fn taken(&self) -> u64 {
+        self.before + self.start as u64
+    }
+
+    /// Gives up what has not been handed out.
+    pub(super) fn take_unread(&mut self) -> Vec<u8> {
+        self.compact();
+        std::mem::take(&mut self.bytes)
     }
 
     /// Drops what was read: bytes before TLS must not count after it.
@@ -103,6 +116,7 @@ impl Input {
     }
 
     fn compact(&mut self) {
+        self.before += self.start as u64;
         if self.start == self.bytes.len() {
             self.bytes.clear();
             self.start = 0;
@@ -124,9 +138,8 @@ impl Input {
         socket.read_buf(&mut self.bytes).await
     }
 
-    #[cfg(test)]
     pub(super) fn of(bytes: &[u8]) -> Input {
-        Input { bytes: bytes.to_vec(), start: 0 }
+        Input { bytes: bytes.to_vec(), start: 0, before: 0 }
     }
 }
 

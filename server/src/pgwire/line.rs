@@ -27,6 +27,14 @@ impl Line {
         }))
     }
 
+    pub(super) fn of(keepalive: Keepalive) -> Line {
+        Line(keepalive)
+    }
+
+    pub(super) fn keepalive(&self) -> Keepalive {
+        self.0
+    }
+
     /// The settings as a session begins with them.
     pub(super) fn settings(&self) -> [(&'static str, i32); 4] {
         [

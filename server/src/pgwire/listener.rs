@@ -1,81 +1,96 @@
-//! Accepts connections, and takes each one from its first byte to the thread where it is served.
+//! Accepts connections, of clients and of nodes that hand theirs on, and takes each one from its first byte to the thread
+//! where it is served.
 
 use super::connection::Connection;
 use super::input::Input;
 use super::line::Line;
-use super::startup::{self, Opened, Socket};
+use super::login;
+use super::moving::leave;
+use super::socket::Socket;
+use super::startup::{self, Opened};
 use super::threads::NetworkThreads;
-use super::{auth, encode};
-use crate::config;
+use super::tunnel::{Arrival, Origin, Want, numbers};
+use super::visit::Visitor;
 use crate::gate::{Gate, Pass};
+use crate::role::{Role, Serving};
 use crate::tls::Tls;
+use cluster::net::Link;
 use parking_lot::RwLock;
-use pgwire::messages::startup::Authentication;
-use sql::node::SqlNode;
-use sql::session::{Session, SessionStart};
-use sql::settings::Source;
-use sql::shared::Sessions;
-use sql::shared::hub::{Client, Rank, Refused};
 use sql::{SqlError, SqlState};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 
 /// Pause after an accept that failed, for want of file descriptors say.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long a client of another node waits here for a lease that is about to be served; then that node looks again.
+const SOON: Duration = Duration::from_secs(1);
 
 /// What every connection uses.
-pub struct Shared {
-    pub node: Arc<SqlNode>,
-    pub sessions: Arc<Sessions>,
-    pub authentication: config::Authentication,
+pub(crate) struct Shared {
+    pub(crate) role: Arc<Role>,
     /// Key of the verifiers that unknown roles seem to have.
-    pub mock_secret: [u8; 32],
+    pub(crate) mock_secret: [u8; 32],
     pub(crate) gate: Arc<Gate>,
-    pub welcome: RwLock<Arc<Welcome>>,
+    pub(crate) welcome: RwLock<Arc<Welcome>>,
+    /// Clients of this node whose sessions run on another one.
+    pub(crate) relayed: AtomicUsize,
 }
 
 /// How clients are received. New connections take what is newest.
-pub struct Welcome {
-    pub tls: Option<Tls>,
+pub(crate) struct Welcome {
+    pub(crate) tls: Option<Tls>,
     /// Time for everything before the first ReadyForQuery.
-    pub authentication_timeout: Duration,
+    pub(crate) authentication_timeout: Duration,
 }
 
-/// The SQL port.
-pub struct Listener {
-    listener: TcpListener,
-    shared: Arc<Shared>,
-    threads: Arc<NetworkThreads>,
+impl Shared {
+    /// Runs a step of a log-in, unless its time is over or others need its place.
+    pub(super) async fn while_unknown<T>(
+        &self,
+        pass: &Pass,
+        step: impl Future<Output = io::Result<T>>,
+    ) -> io::Result<T> {
+        let limit = self.welcome.read().authentication_timeout;
+        let timeout = |why| Err(io::Error::new(io::ErrorKind::TimedOut, why));
+        tokio::select! {
+            done = step => done,
+            () = tokio::time::sleep(limit) => timeout("no login in time"),
+            () = std::future::poll_fn(|cx| pass.poll_turned_out(cx)) => timeout("others need its place"),
+        }
+    }
+}
+
+/// Where clients come in.
+#[derive(Clone)]
+pub(crate) struct Listener {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) threads: Arc<NetworkThreads>,
+    /// Where statements run that take long.
+    pub(crate) elsewhere: Handle,
+}
+
+/// How far the door has brought a client.
+enum Received {
+    Session(Connection),
+    Visitor(Visitor),
 }
 
 impl Listener {
-    pub fn new(listener: TcpListener, shared: Arc<Shared>, threads: Arc<NetworkThreads>) -> Listener {
-        Listener { listener, shared, threads }
-    }
-
-    /// Accepts until dropped, on the network's door. Statements that take long run `elsewhere`.
-    pub async fn run(self, elsewhere: Handle) {
+    /// Accepts on the SQL port until dropped, on the network's door.
+    pub(crate) async fn run(self, port: TcpListener) {
         loop {
-            match self.listener.accept().await {
+            match port.accept().await {
                 Ok((socket, peer)) => {
-                    let pass = self.shared.gate.enter();
-                    let receive = receive(socket, peer, pass, self.shared.clone());
-                    let (threads, elsewhere) = (self.threads.clone(), elsewhere.clone());
+                    let (listener, pass) = (self.clone(), self.shared.gate.enter());
                     tokio::spawn(async move {
-                        match receive.await {
-                            Ok(Some((connection, pass))) => threads.spawn(async move {
-                                if let Err(error) = connection.serve(elsewhere).await {
-                                    tracing::debug!(%peer, %error, "connection lost");
-                                }
-                                drop(pass);
-                            }),
-                            Ok(None) => {}
-                            Err(error) => tracing::debug!(%peer, %error, "no login"),
-                        }
+                        let received =
+                            listener.shared.while_unknown(&pass, listener.receive(socket, peer, &pass)).await;
+                        listener.seat(received, pass);
                     });
                 }
                 Err(error) => {
@@ -85,118 +100,100 @@ impl Listener {
             }
         }
     }
-}
 
-/// From the first byte to the first ReadyForQuery; `None`: there is no session to be.
-async fn receive(
-    socket: TcpStream,
-    peer: SocketAddr,
-    pass: Pass,
-    shared: Arc<Shared>,
-) -> io::Result<Option<(Connection, Pass)>> {
-    socket.set_nodelay(true)?;
-    let welcome = shared.welcome.read().clone();
-    let timeout = |why| Err(io::Error::new(io::ErrorKind::TimedOut, why));
-    let begun = tokio::select! {
-        begun = begin(socket, peer, &shared, &welcome) => begun?,
-        () = tokio::time::sleep(welcome.authentication_timeout) => return timeout("no login in time"),
-        () = std::future::poll_fn(|cx| pass.poll_turned_out(cx)) => return timeout("others need its place"),
-    };
-    pass.is_known();
-    Ok(begun.map(|connection| (connection, pass)))
-}
-
-/// Everything up to the client's first turn: `None` when there is no session to be.
-async fn begin(
-    socket: TcpStream,
-    peer: SocketAddr,
-    shared: &Shared,
-    welcome: &Welcome,
-) -> io::Result<Option<Connection>> {
-    let own = socket.local_addr().ok();
-    let line = Line::open(&socket)?;
-    let mut input = Input::default();
-    let mut out = Vec::with_capacity(1024);
-    let (mut socket, opened) =
-        startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor)).await?;
-    let startup = match opened {
-        Opened::Session(startup) => startup,
-        Opened::Closed => return Ok(None),
-        Opened::Cancel { pid, secret } => {
-            shared.sessions.cancel(pid, &secret);
-            return Ok(None);
-        }
-        Opened::Refused(error) => {
-            auth::refuse(&mut socket, &mut out, &error).await?;
-            return Ok(None);
-        }
-    };
-    if let Some(unknown) = &startup.unknown_options {
-        encode::negotiate_version(&mut out, unknown);
-    }
-    if let Some(error) = needs_tls(&socket, peer, shared) {
-        auth::refuse(&mut socket, &mut out, &error).await?;
-        return Ok(None);
-    }
-    let login = auth::authenticate(&mut socket, &mut input, &mut out, (shared, welcome), &startup).await?;
-    let session = login.and_then(|login| {
-        shared.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
-        let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
-        let entry = shared.sessions.enter(Some(Client { address: peer, rank })).map_err(not_entered)?;
-        entry.handle.set_server(own);
-        if socket.is_tls() {
-            entry.handle.set_encrypted();
-        }
-        let mut session = Session::new(SessionStart {
-            node: shared.node.clone(),
-            entry,
-            database: login.database,
-            database_name: Arc::from(startup.database.as_str()),
-            role: login.role,
-            role_name: Arc::from(startup.user.as_str()),
-            superuser: login.superuser,
+    /// Takes a client that another node hands on.
+    pub(crate) fn take(self, link: Link) {
+        let (door, pass) = (self.threads.door().clone(), self.shared.gate.enter());
+        door.spawn(async move {
+            let received = self.shared.while_unknown(&pass, self.receive_relayed(link, &pass)).await;
+            self.seat(received, pass);
         });
-        for (name, value) in line.settings() {
-            session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
+    }
+
+    /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: there is none to be.
+    async fn receive(
+        &self,
+        socket: TcpStream,
+        peer: SocketAddr,
+        pass: &Pass,
+    ) -> io::Result<Option<Received>> {
+        socket.set_nodelay(true)?;
+        let (welcome, role) = (self.shared.welcome.read().clone(), &self.shared.role);
+        let (own, keepalive) = (socket.local_addr().ok(), numbers(Line::open(&socket)?.keepalive()));
+        let mut input = Input::default();
+        let (socket, opened) =
+            startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor)).await?;
+        let certificate_hash =
+            welcome.tls.as_ref().filter(|_| socket.is_tls()).and_then(|tls| tls.certificate_hash.clone());
+        let origin = Origin { peer, own, is_tls: socket.is_tls(), certificate_hash, keepalive };
+        let want = match opened {
+            Opened::Closed => return Ok(None),
+            Opened::Refused(error) => Err(error),
+            Opened::Cancel { pid, secret } => Ok(Want::Cancel { pid, secret }),
+            Opened::Session(_) if role.is_draining() => Err(drains()),
+            Opened::Session(startup) => Ok(Want::Start(startup)),
+        };
+        let (mut socket, mut out) = (socket, Vec::with_capacity(1024));
+        let visitor = match want {
+            Ok(want) => Visitor { socket, input, out, arrival: Arrival { origin, want } },
+            Err(error) => return super::auth::refuse(&mut socket, &mut out, &error).await.map(|()| None),
+        };
+        match role.leading().filter(|leading| !leading.is_leaving()) {
+            Some(leading) => {
+                Ok(login::in_time(visitor, &self.shared, &leading, pass).await?.map(Received::Session))
+            }
+            None => Ok(Some(Received::Visitor(visitor))),
         }
-        session.apply_startup(&login.settings, &startup.settings)?;
-        Ok(session)
-    });
-    match session {
-        Ok(session) => {
-            encode::authentication(&mut out, &Authentication::Ok);
-            let mut connection = Connection::new((socket, line), input, out, session);
-            connection.greet().await?;
-            Ok(Some(connection))
-        }
-        Err(error) => {
-            auth::refuse(&mut socket, &mut out, &error).await?;
-            Ok(None)
-        }
+    }
+
+    async fn receive_relayed(&self, mut link: Link, pass: &Pass) -> io::Result<Option<Received>> {
+        link.move_here()?;
+        let arrival = Arrival::read(&mut link).await?;
+        // The others hear of a lease before its upper half is made.
+        let mut serving = self.shared.role.serving();
+        drop(
+            tokio::time::timeout(
+                SOON,
+                serving.wait_for(|now| matches!(now, Serving::Here(_) | Serving::At(..))),
+            )
+            .await,
+        );
+        let mut socket = Socket::relayed(link);
+        let Some(leading) = self.shared.role.leading().filter(|leading| !leading.is_leaving()) else {
+            return leave(&mut socket).await.map(|()| None);
+        };
+        let visitor = Visitor { socket, input: Input::default(), out: Vec::with_capacity(1024), arrival };
+        Ok(login::in_time(visitor, &self.shared, &leading, pass).await?.map(Received::Session))
+    }
+
+    /// Gives a client to a thread of the network.
+    fn seat(self, received: io::Result<Option<Received>>, pass: Pass) {
+        let received = match received {
+            Ok(Some(received)) => received,
+            Ok(None) => return,
+            Err(error) => return tracing::debug!(%error, "no login"),
+        };
+        let Listener { shared, threads, elsewhere } = self;
+        threads.spawn(async move {
+            if let Err(error) = serve(received, &shared, &pass, elsewhere).await {
+                tracing::debug!(%error, "connection lost");
+            }
+        });
     }
 }
 
-fn not_entered(refused: Refused) -> SqlError {
-    match refused {
-        Refused::TooMany => SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already"),
-        Refused::Reserved => SqlError::new(
-            SqlState::TOO_MANY_CONNECTIONS,
-            "remaining connection slots are reserved for non-replication superuser connections",
-        ),
-        Refused::ShuttingDown => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "the database system is shutting down")
-        }
+async fn serve(received: Received, shared: &Shared, pass: &Pass, elsewhere: Handle) -> io::Result<()> {
+    let visitor = match received {
+        Received::Session(connection) => connection.serve(elsewhere.clone()).await?,
+        Received::Visitor(mut visitor) => visitor.socket.move_here().map(|()| Some(visitor))?,
+    };
+    match visitor {
+        // Most sessions never move: their tasks need no room for it.
+        Some(visitor) => Box::pin(visitor.stay(shared, pass, &elsewhere)).await,
+        None => Ok(()),
     }
 }
 
-/// Passwords and data leave the machine only encrypted.
-fn needs_tls(socket: &Socket, peer: SocketAddr, shared: &Shared) -> Option<SqlError> {
-    let must = shared.authentication == config::Authentication::Password && !peer.ip().is_loopback();
-    (must && !socket.is_tls()).then(|| {
-        SqlError::new(
-            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
-            format!("connections from {} must use TLS", peer.ip()),
-        )
-        .with_hint("Connect with sslmode=require or stronger.")
-    })
+fn drains() -> SqlError {
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node is draining").with_hint("Connect to another node.")
 }

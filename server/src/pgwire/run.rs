@@ -1,8 +1,9 @@
 //! From a portal to DataRow messages.
 
-use super::connection::{Connection, Place, Sql, send};
+use super::connection::{Connection, Place, Sql};
 use super::copy::copy;
 use super::line::Watch;
+use super::moving::send;
 use super::row::{Answer, Rows};
 use sql::SqlError;
 use sql::cancel::CancelReason;

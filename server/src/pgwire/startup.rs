@@ -2,15 +2,13 @@
 
 use super::decode::Reader;
 use super::input::Input;
+use super::socket::Socket;
+use serde::{Deserialize, Serialize};
 use sql::{SqlError, SqlState};
 use std::io;
-use std::os::fd::AsFd;
-use std::pin::Pin;
-use std::task::{Context, Poll};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::server::TlsStream;
 
 const CANCEL_REQUEST: u32 = 80_877_102;
 const SSL_REQUEST: u32 = 80_877_103;
@@ -20,70 +18,8 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// Requests for encryption that one connection may make before its startup packet.
 const MAX_NEGOTIATIONS: usize = 4;
 
-/// A connection, encrypted or not.
-pub(super) enum Socket {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-}
-
-impl Socket {
-    pub(super) fn is_tls(&self) -> bool {
-        matches!(self, Socket::Tls(_))
-    }
-
-    pub(super) fn tcp(&self) -> &TcpStream {
-        match self {
-            Socket::Plain(socket) => socket,
-            Socket::Tls(socket) => socket.get_ref().0,
-        }
-    }
-
-    /// From now on the thread that this is called on watches the socket.
-    pub(super) fn move_here(&mut self) -> io::Result<()> {
-        let here = self.tcp().as_fd().try_clone_to_owned()?;
-        let here = TcpStream::from_std(here.into())?;
-        match self {
-            Socket::Plain(socket) => *socket = here,
-            Socket::Tls(socket) => *socket.get_mut().0 = here,
-        }
-        Ok(())
-    }
-}
-
-impl AsyncRead for Socket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(socket) => Pin::new(socket).poll_read(cx, buf),
-            Socket::Tls(socket) => Pin::new(socket).poll_read(cx, buf),
-        }
-    }
-}
-
-impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Socket::Plain(socket) => Pin::new(socket).poll_write(cx, buf),
-            Socket::Tls(socket) => Pin::new(socket).poll_write(cx, buf),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(socket) => Pin::new(socket).poll_flush(cx),
-            Socket::Tls(socket) => Pin::new(socket).poll_flush(cx),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Socket::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
-            Socket::Tls(socket) => Pin::new(socket).poll_shutdown(cx),
-        }
-    }
-}
-
 /// What the client asked for in its startup packet.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Startup {
     pub user: String,
     pub database: String,
@@ -113,7 +49,7 @@ pub(super) async fn open(
 ) -> io::Result<(Socket, Opened)> {
     let mut first = [0];
     let is_direct = socket.peek(&mut first).await? == 1 && first[0] == TLS_HANDSHAKE;
-    let mut socket = Socket::Plain(socket);
+    let mut socket = Socket::plain(socket);
     if is_direct {
         match direct_tls(socket, tls).await? {
             Some(encrypted) => socket = encrypted,
@@ -134,7 +70,7 @@ pub(super) async fn open(
         let packet = input.slice(range).to_vec();
         let code = u32::from_be_bytes([packet[0], packet[1], packet[2], packet[3]]);
         match code {
-            SSL_REQUEST if !socket.is_tls() && tls.is_some() => {
+            SSL_REQUEST if let Some(acceptor) = tls.filter(|_| !socket.is_tls()) => {
                 if !input.is_empty() {
                     let error = SqlError::new(
                         SqlState::PROTOCOL_VIOLATION,
@@ -143,7 +79,7 @@ pub(super) async fn open(
                     return Ok((socket, Opened::Refused(error)));
                 }
                 socket.write_all(b"S").await?;
-                socket = accept_tls(socket, tls).await?;
+                socket = socket.encrypted(acceptor).await?;
                 input.clear();
             }
             SSL_REQUEST | GSS_REQUEST => socket.write_all(b"N").await?,
@@ -167,24 +103,10 @@ pub(super) async fn open(
     Ok((socket, Opened::Closed))
 }
 
-async fn accept_tls(socket: Socket, tls: Option<&TlsAcceptor>) -> io::Result<Socket> {
-    match (socket, tls) {
-        (Socket::Plain(plain), Some(acceptor)) => Ok(Socket::Tls(Box::new(acceptor.accept(plain).await?))),
-        (socket, _) => Ok(socket),
-    }
-}
-
 /// TLS without a request before it: the client must have named the protocol by ALPN.
 async fn direct_tls(socket: Socket, tls: Option<&TlsAcceptor>) -> io::Result<Option<Socket>> {
-    if tls.is_none() {
-        return Ok(None);
-    }
-    match accept_tls(socket, tls).await? {
-        Socket::Tls(encrypted) if encrypted.get_ref().1.alpn_protocol() == Some(b"postgresql") => {
-            Ok(Some(Socket::Tls(encrypted)))
-        }
-        _ => Ok(None),
-    }
+    let Some(acceptor) = tls else { return Ok(None) };
+    Ok(Some(socket.encrypted(acceptor).await?).filter(|socket| socket.alpn() == Some(b"postgresql")))
 }
 
 /// Reads the startup packet behind its version.

@@ -45,6 +45,11 @@ impl NetworkThreads {
         self.door.as_ref().expect("there until the drop").handle()
     }
 
+    /// How many connections the threads have.
+    pub(crate) fn connections(&self) -> usize {
+        self.connections.iter().map(|thread| thread.connections.load(Relaxed)).sum()
+    }
+
     /// Runs a connection on the thread that has the fewest.
     pub(super) fn spawn(&self, connection: impl Future<Output = ()> + Send + 'static) {
         let least = self.connections.iter().min_by_key(|thread| thread.connections.load(Relaxed));

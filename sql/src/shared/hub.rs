@@ -397,6 +397,16 @@ impl Sessions {
         self.table.write().closing = true;
     }
 
+    /// Makes the sessions that wait for their clients look around.
+    pub fn wake_all(&self) {
+        self.table.read().by_pid.values().for_each(|handle| handle.push());
+    }
+
+    /// How many sessions have clients.
+    pub fn clients(&self) -> usize {
+        self.table.read().clients
+    }
+
     pub fn terminate_all(&self) {
         let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
         all.iter().for_each(|handle| handle.terminate());

@@ -10,12 +10,11 @@ use sql::node::SqlNode;
 use sql::shared::{Alone, Cluster, NodeRow, RangeRow, Sessions, Stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use storage::Ts;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, ApplyState, Engine, RangeId, WriteBatch};
 use storage::vfs::SimVfs;
 use tokio::task::JoinHandle;
-use txn::{Limits, Participant, Replica, TxnDb};
+use txn::{Limits, Replica, TxnDb};
 
 /// Bytes that a stream holds.
 const STREAM_BYTES: usize = 8 << 10;
@@ -32,7 +31,7 @@ pub(super) enum Health {
 }
 
 pub(super) struct Follower {
-    leader: Arc<Participant>,
+    leader: Arc<dyn RangeHandler>,
     log: Mutex<Vec<(RangeId, u64, WriteBatch)>>,
     engine: Arc<AnyEngine>,
     pub(super) replica: Arc<Replica>,
@@ -47,14 +46,6 @@ impl RangeHandler for Follower {
     fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
         self.log.lock().push((range, index, batch.clone()));
         self.leader.applied(range, index, batch);
-    }
-
-    fn lease_gained(&self, range: RangeId, floor: Ts) {
-        self.leader.lease_gained(range, floor);
-    }
-
-    fn lease_lost(&self, range: RangeId) {
-        self.leader.lease_lost(range);
     }
 }
 
@@ -130,10 +121,11 @@ impl Pair {
     }
 
     pub(super) async fn with(limits: Limits) -> Pair {
-        let (leader, engine) = (Participant::new(&limits), Arc::new(AnyEngine::from(MemEngine::new())));
+        let (store, engine) = (store(SimVfs::new(1)), Arc::new(AnyEngine::from(MemEngine::new())));
+        let db = TxnDb::new(store.clone(), limits).unwrap();
         let replica = Replica::new(engine.clone(), Limits::default());
         let follower = Arc::new(Follower {
-            leader: leader.clone(),
+            leader: db.handler(),
             log: Mutex::default(),
             engine,
             reader: Reader::new(replica.clone(), options(Arc::new(Alone))),
@@ -142,7 +134,7 @@ impl Pair {
             asked: AtomicUsize::new(0),
             streams: Mutex::default(),
         });
-        let db = TxnDb::new(store(SimVfs::new(1), follower.clone()), leader, limits).unwrap();
+        store.set_handler(follower.clone());
         let node = sql::start(db, options(Arc::new(Link(follower.clone())))).await.unwrap();
         Pair { node, follower, sessions: sessions() }
     }

@@ -1,20 +1,23 @@
-//! The real node.
+//! The real node, under one lease.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Applied, Node, ProposeError, RangeHandler, Ranges, Route, keys};
+use cluster::{Applied, Leader, Node, Proposal, ProposeError, RangeHandler, Ranges, Route, keys};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
 use storage::engine::{AnyEngine, RangeId, WriteBatch};
 
 use super::{Backend, Proposed, Refused};
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
-impl Backend for Node {
+impl Backend for Leader {
     fn next_ts(&self) -> Result<Ts> {
-        self.tso().next().map_err(|error| Error::Cluster(Box::new(error)))
+        Leader::next_ts(self).map_err(|error| match error {
+            cluster::Error::Propose(ProposeError::LeadLost) => Error::LeadLost,
+            other => Error::Cluster(Box::new(other)),
+        })
     }
 
     fn engine(&self) -> &AnyEngine {
@@ -26,11 +29,22 @@ impl Backend for Node {
     }
 
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
-        answer(Node::propose(self, route, batch))
+        within_lease(self, Leader::propose(self, route, batch))
     }
 
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
-        Node::propose_together(self, batches).into_iter().map(answer).collect()
+        Leader::propose_together(self, batches)
+            .into_iter()
+            .map(|proposal| within_lease(self, proposal))
+            .collect()
+    }
+
+    fn loads_files(&self) -> bool {
+        !self.has_network()
+    }
+
+    fn is_over(&self) -> bool {
+        self.lease().is_over()
     }
 
     fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
@@ -53,6 +67,20 @@ impl Backend for Node {
     }
 }
 
+/// Nobody waits for a loop that hangs on its disk, once another node may have taken over.
+fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
+    if !leader.has_network() {
+        return answer(proposal);
+    }
+    let lease = leader.lease().clone();
+    answer(async move {
+        match select(proposal, std::pin::pin!(lease.ended())).await {
+            Either::Left((outcome, _)) => outcome,
+            Either::Right(_) => Err(ProposeError::Unknown),
+        }
+    })
+}
+
 /// How a proposal ends, as this crate sees it.
 pub(crate) fn answer(
     proposal: impl Future<Output = Result<Applied, ProposeError>> + Send + 'static,
@@ -66,6 +94,7 @@ fn refused(error: ProposeError) -> Refused {
         ProposeError::Overloaded | ProposeError::NotLeader => Refused::Busy,
         ProposeError::RangeChanged => Refused::Moved,
         ProposeError::DiskFull => Refused::Not(Error::DiskFull),
+        ProposeError::LeadLost => Refused::Not(Error::LeadLost),
         ProposeError::Unknown => Refused::Unknown(Error::OutcomeUnknown),
         other => Refused::Not(Error::Cluster(Box::new(other))),
     }
@@ -77,24 +106,19 @@ impl RangeHandler for Participant {
             self.on_applied(batch);
         }
     }
-
-    fn lease_gained(&self, range: RangeId, floor: Ts) {
-        if range != keys::META {
-            self.on_lease_gained(floor);
-        }
-    }
-
-    fn lease_lost(&self, range: RangeId) {
-        if range != keys::META {
-            self.on_lease_lost();
-        }
-    }
 }
 
 impl TxnDb {
-    /// The transactions of `node`, which was started with `participant` as its handler.
-    /// Takes up what large transactions left behind when the node stopped.
-    pub fn new(node: Arc<Node>, participant: Arc<Participant>, limits: Limits) -> Result<Arc<TxnDb>> {
-        TxnDb::with_backend(node, participant, limits)
+    /// The transactions of one lease. Takes up what those of the lease before have left behind; waits for the log.
+    pub fn new(leader: Leader, limits: Limits) -> Result<Arc<TxnDb>> {
+        let participant = Participant::new(&limits);
+        participant.on_lease_gained(leader.lease().floor());
+        leader.set_handler(participant.clone());
+        TxnDb::with_backend(Arc::new(leader), participant, limits)
+    }
+
+    /// What `new` has made the node's handler: another one that takes its place has to pass everything on to it.
+    pub fn handler(&self) -> Arc<dyn RangeHandler> {
+        self.participant.clone()
     }
 }

@@ -23,7 +23,10 @@ pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
     let backend = db.backend.clone();
     backend.spawn(Box::new(move || {
         if let Err(error) = finish(&db, &large) {
-            tracing::warn!(%error, id = large.id, "a large transaction will be resolved at the next start");
+            tracing::warn!(%error, id = large.id, "a large transaction will be resolved by the next leader");
+            if db.backend.is_over() {
+                give_up(&db, &large);
+            }
         }
     }));
 }

@@ -245,6 +245,7 @@ impl LockTable {
     }
 
     /// Forgets every lock, as the loss of a lease does. Waiters are let go: their receivers fail.
+    #[cfg(test)]
     pub(crate) fn forget_all(&self) {
         for Padded(shard) in &self.shards {
             shard.lock().clear();

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use cluster::driver::{self, Driver, Event, Parts};
-use cluster::{Applied, Env, LocalTransport, NodeId, ProposeError, Ranges, Route, Tso};
+use cluster::driver::{self, Driver, Event, Parts, Shared};
+use cluster::{Applied, Env, NodeId, ProposeError, Ranges, Route, Term, Tso};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -124,7 +124,8 @@ type Proposal = (Route, WriteBatch, Answer);
 pub(super) struct Machine {
     /// `None`: the process has ended.
     driver: Mutex<Option<Driver<Answer>>>,
-    ranges: Arc<Ranges>,
+    shared: Arc<Shared>,
+    term: Term,
     tso: Arc<Tso>,
     engine: Arc<AnyEngine>,
     participant: Arc<Participant>,
@@ -156,14 +157,17 @@ impl Machine {
             handler: participant.clone(),
             env: ground.clock.clone(),
             tso: tso.clone(),
-            transport: Box::new(LocalTransport),
+            network: None,
             planted: None,
         })
         .map_err(fail)?;
-        driver.campaign_all();
+        driver.step(Event::Tick);
         while driver.advance().map_err(fail)? != driver::Step::Idle {}
+        let lease = driver.lease().ok_or(cluster::Error::NotReady).map_err(fail)?.clone();
+        participant.on_lease_gained(lease.floor());
         let machine = Arc::new(Machine {
-            ranges: driver.ranges(),
+            shared: driver.shared().clone(),
+            term: lease.term(),
             driver: Mutex::new(Some(driver)),
             tso,
             engine,
@@ -238,7 +242,7 @@ impl Machine {
         if let Some(step) = Step::of(&batch, self.participant.gc_floor(), &self.engine) {
             self.fate.lock().notice(step);
         }
-        driver.step(Event::Propose { route, batch, waiter });
+        driver.step(Event::Propose { term: self.term, route, batch, waiter });
     }
 
     /// Makes the engine durable and lets the log go up to there.
@@ -253,10 +257,18 @@ impl Machine {
 
     /// Asks for a split; `child` must be new. `false`: a range begins there already.
     pub(super) fn split(&self, key: &[u8], child: RangeId) -> bool {
-        let Some(parent) = self.ranges.find(key).filter(|parent| parent.span.lo != key) else { return false };
+        let Some(parent) = self.shared.ranges.find(key).filter(|parent| parent.span.lo != key) else {
+            return false;
+        };
         if let Some(driver) = self.driver.lock().as_mut() {
             let (waiter, _) = oneshot::channel();
-            driver.step(Event::Split { route: parent.route(), key: key.to_vec(), child, waiter });
+            driver.step(Event::Split {
+                term: self.term,
+                route: parent.route(),
+                key: key.to_vec(),
+                child,
+                waiter,
+            });
         }
         true
     }
@@ -284,7 +296,7 @@ impl Backend for Machine {
     }
 
     fn ranges(&self) -> &Ranges {
-        &self.ranges
+        &self.shared.ranges
     }
 
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {

@@ -1,0 +1,74 @@
+//! Letting old entries go. The engine must hold them durably. Beyond that they are kept for replicas that lack them, so
+//! that a node that was away for a while needs no snapshot: by followers too, who may come to lead.
+
+use std::time::Duration;
+
+use storage::engine::RangeId;
+
+use super::{Driver, PlantedBug};
+use crate::Result;
+use crate::group::Group;
+use crate::limits::MAX_KEPT_BYTES;
+
+/// A full disk is told so often at most.
+const WARN_EVERY: Duration = Duration::from_secs(10);
+
+impl<W> Driver<W> {
+    /// Whether old log segments keep the log above its size.
+    pub fn log_pressure(&self) -> bool {
+        !self.log.lock().pressure().is_empty()
+    }
+
+    /// Files go with the next sync, which therefore is due: a full device may let no other record in. Without room for
+    /// the record that says so they stay until the next checkpoint.
+    pub(super) fn cut_log(&mut self) -> Result<()> {
+        let (pressed, bytes) = {
+            let log = self.log.lock();
+            (log.pressure(), log.stats().bytes)
+        };
+        let was_full = self.timers.full_told_at.is_some_and(|at| self.env.mono() < at + WARN_EVERY);
+        for (range, durable) in std::mem::take(&mut self.work.durable) {
+            let Some(group) = self.groups.get(&range) else { continue };
+            let to = match self.planted {
+                Some(PlantedBug::CutToApplied) => group.applied_index(),
+                _ if was_full || bytes > MAX_KEPT_BYTES || group.is_alone() => durable,
+                _ => durable.min(self.needed_from(group, pressed.contains(&range))),
+            };
+            self.cut(range, to)?;
+        }
+        self.work.unsynced.get_or_insert_default();
+        Ok(())
+    }
+
+    /// Others may need the entries behind this one. When the log is too long only those count who can be heard.
+    fn needed_from(&self, group: &Group<W>, is_pressed: bool) -> u64 {
+        if !group.leads() {
+            return if is_pressed { u64::MAX } else { group.kept };
+        }
+        let needs = group.matched().filter_map(|(node, matched)| match self.transfers.get(&node) {
+            Some(transfer) => Some(matched.max(transfer.index_of(group.range))),
+            None => (!is_pressed || self.is_live(node)).then_some(matched),
+        });
+        needs.min().unwrap_or(u64::MAX)
+    }
+
+    fn cut(&mut self, range: RangeId, to: u64) -> Result<()> {
+        let mut log = self.log.lock();
+        match log.compact(range, to) {
+            Err(storage::Error::DiskFull { .. }) => return Ok(()),
+            other => other?,
+        }
+        if let Some((group, state)) = self.groups.get_mut(&range).zip(log.state(range)) {
+            group.compacted(state.truncated);
+        }
+        Ok(())
+    }
+
+    pub(super) fn warn_of_full_disk(&mut self) {
+        let now = self.env.mono();
+        if self.timers.full_told_at.is_none_or(|at| at + WARN_EVERY <= now) {
+            self.timers.full_told_at = Some(now);
+            tracing::error!("no space left on device: the raft log takes no entries until there is room");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Who stands for election, and when; which messages of other nodes reach raft.
+//!
+//! Only the meta group has elections of its own. When its promise has run out (`liveness`), a voter waits for its rank's
+//! turn and asks whether it would be elected. The winner stands in all other groups. Where another node has the longer
+//! log it cannot win: then that one stands, brings it up to date, and hands the group over.
+
+use std::time::Duration;
+
+use raft::eraftpb::{Message, MessageType};
+use storage::engine::RangeId;
+
+use super::{Driver, Office};
+use crate::group::{Group, Lead};
+use crate::keys::META;
+use crate::limits::{BEAT_EVERY, ELECTION, GATHER_LIMIT, RANK_DELAY, RELUCTANCE};
+use crate::liveness::{Promise, Quorum};
+use crate::metrics::Counters;
+use crate::transport::Frame;
+use crate::{Error, NodeId};
+
+/// By the monotonic clock.
+#[derive(Default)]
+pub(super) struct Timers {
+    /// The last term in which this node has won the meta group, and when.
+    pub(super) led_term: u64,
+    pub(super) elected_at: Duration,
+    pub(super) reluctant_until: Duration,
+    pub(super) full_told_at: Option<Duration>,
+    ticked_at: Option<Duration>,
+    follow_up_at: Duration,
+}
+
+impl<W> Driver<W> {
+    pub(super) fn tick(&mut self) {
+        let now = self.env.mono();
+        if self.timers.ticked_at.replace(now).is_some_and(|before| before + ELECTION < now) {
+            // This node has stood still, and its leader may have, too.
+            self.with_group(META, |meta| meta.hold_back(now + BEAT_EVERY));
+        }
+        if !self.shared.liveness.leads() {
+            self.give_way_if_in_office();
+        }
+        match self.office {
+            Office::Following => self.stand_if_due(now),
+            Office::Leaving { .. } => self.leave_when_followed(),
+            Office::Gathering if self.cannot_gather(now) => {
+                tracing::warn!("this node gives up the lead: it is too far behind in some range");
+                self.give_way();
+            }
+            Office::Gathering | Office::Opening | Office::Serving(_) => self.gather(),
+        }
+        self.serve_new_ranges();
+        if self.timers.follow_up_at <= now && self.network.is_some() {
+            self.timers.follow_up_at = now + BEAT_EVERY;
+            self.pass_on_leads();
+            self.follow_up();
+            self.place_replicas();
+        }
+    }
+
+    fn give_way_if_in_office(&mut self) {
+        if !matches!(self.office, Office::Following) {
+            self.give_way();
+        }
+    }
+
+    fn cannot_gather(&self, now: Duration) -> bool {
+        let is_late = self.timers.elected_at + GATHER_LIMIT < now && self.transfers.is_empty();
+        is_late && !self.groups.values().all(Group::leads) && !self.is_alone()
+    }
+
+    fn stand_if_due(&mut self, now: Duration) {
+        if self.is_full() {
+            return;
+        }
+        let Some(meta) = self.groups.get(&META).filter(|meta| meta.may_stand(now)) else { return };
+        if meta.is_only_voter() {
+            return self.with_group(META, |meta| meta.campaign(now));
+        }
+        let promise = self.shared.liveness.promise();
+        if promise.until + self.delay(promise, now) <= now {
+            self.vote(|meta| meta.campaign(now));
+        }
+    }
+
+    /// How long after the end of its promise this node stands.
+    fn delay(&self, promise: Promise, now: Duration) -> Duration {
+        let mut order = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
+        order.sort_by_key(|id| {
+            (Some(*id) != promise.successor, Some(*id) == promise.to, !self.is_active(*id), *id)
+        });
+        let rank = order.iter().position(|id| *id == self.node).unwrap_or(order.len());
+        let is_reluctant = now < self.timers.reluctant_until || !self.is_active(self.node);
+        let is_named = promise.successor == Some(self.node);
+        RANK_DELAY * rank as u32 + if is_reluctant && !is_named { RELUCTANCE } else { Duration::ZERO }
+    }
+
+    /// Steps the meta group with something that may make it vote, if it is free to.
+    fn vote(&mut self, step: impl FnOnce(&mut Group<W>)) {
+        let Some((meta, ballot)) = self.groups.get_mut(&META).zip(self.shared.liveness.ballot()) else {
+            return;
+        };
+        let before = meta.term();
+        step(meta);
+        ballot.cast(meta.term());
+        if meta.is_candidate() && meta.term() > before {
+            Counters::add(&self.shared.counters.elections, 1);
+        }
+        self.touch(META);
+    }
+
+    /// The leader of the meta group stands in the groups that it does not lead.
+    pub(super) fn gather(&mut self) {
+        if self.is_full() {
+            return;
+        }
+        let now = self.env.mono();
+        for range in self.ranges_where(|group| group.range != META && group.may_stand(now)) {
+            let Some(group) = self.groups.get_mut(&range) else { continue };
+            match group.appeal(now).zip(self.network.as_ref()) {
+                // If this is lost the node stands again itself.
+                Some((node, network)) => drop(network.transport.send(node, vec![Frame::Stand(range)])),
+                None => self.with_group(range, |group| group.campaign(now)),
+            }
+        }
+    }
+
+    /// A node that is alone leads its groups again, after a full disk.
+    pub(super) fn campaign_alone(&mut self) {
+        let now = self.env.mono();
+        for range in self.ranges_where(|group| group.may_stand(now)) {
+            self.with_group(range, |group| group.campaign(now));
+        }
+    }
+
+    /// Gives the groups that this node has won for its leader to that one.
+    pub(super) fn pass_on_leads(&mut self) {
+        if !matches!(self.office, Office::Following) {
+            return;
+        }
+        match self.promised() {
+            Some(Promise { to: Some(leader), serves: None, .. }) => {
+                for range in self.ranges_where(|group| group.range != META && group.lead == Lead::Begun) {
+                    self.with_group(range, |group| group.transfer_to(leader));
+                }
+            }
+            _ => self.leave_groups(|group| group.range != META && group.leads()),
+        }
+    }
+
+    fn promised(&self) -> Option<Promise> {
+        Some(self.shared.liveness.promise()).filter(|promise| self.env.mono() < promise.until)
+    }
+
+    pub(super) fn receive(&mut self, from: NodeId, frame: Frame) {
+        match frame {
+            Frame::Raft { range, kept, message } if message.from == from.0 => self.hear(range, kept, message),
+            Frame::Raft { .. } => {
+                tracing::warn!(from = from.0, "a node has sent a message in another one's name")
+            }
+            Frame::Stand(range) => {
+                let is_wanted = self.promised().is_some_and(|p| p.to == Some(from) && p.serves.is_none());
+                let now = self.env.mono();
+                if is_wanted && self.groups.get(&range).is_some_and(|g| g.range != META && g.may_stand(now)) {
+                    self.with_group(range, |group| group.campaign(now));
+                }
+            }
+        }
+    }
+
+    /// A range that this node does not have yet will come by a split or a snapshot; raft sends its messages again.
+    fn hear(&mut self, range: RangeId, kept: u64, message: Message) {
+        let Some(group) = self.groups.get_mut(&range) else { return };
+        // A leader tells only of commits that the follower has said it holds.
+        let is_current = message.msg_type == MessageType::MsgHeartbeat && message.term >= group.term();
+        if is_current && message.commit > group.last_index() {
+            self.work.fault = Some(Error::Stale { range });
+            return;
+        }
+        group.kept = group.kept.max(kept);
+        let (now, from) = (self.env.mono(), NodeId(message.from));
+        let asks = matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
+        // The answer to a question of its own makes a node vote for itself.
+        let may_vote = asks || message.msg_type == MessageType::MsgRequestPreVoteResponse;
+        let is_order = message.msg_type == MessageType::MsgTimeoutNow;
+        let stagger = if may_vote { self.delay(Promise::default(), now) } else { Duration::ZERO };
+        let step = |group: &mut Group<W>| group.receive(message, now, stagger);
+        match range {
+            META if may_vote => self.vote(step),
+            META if is_order => {}
+            _ if is_order && matches!(self.office, Office::Following) => {}
+            _ if asks && self.would_disturb(from) => {}
+            _ => self.with_group(range, step),
+        }
+    }
+
+    /// Whether a candidate would take a range from a node that serves.
+    fn would_disturb(&self, candidate: NodeId) -> bool {
+        let serves_elsewhere = |promise: Promise| promise.serves.is_some() && promise.to != Some(candidate);
+        self.lease().is_some() || self.promised().is_some_and(serves_elsewhere)
+    }
+
+    pub(super) fn quorum(&self) -> Quorum {
+        let meta = self.shared.ranges.get(META);
+        Quorum(meta.map_or([vec![self.node], vec![]], |meta| [meta.voters(), meta.former_voters()]))
+    }
+}

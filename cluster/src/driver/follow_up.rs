@@ -1,0 +1,151 @@
+//! Followers that are behind: the leader asks after them and sends snapshots; readers on them wait for what they lack.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::engine::RangeId;
+
+use super::{Driver, Office};
+use crate::group::Group;
+use crate::keys::META;
+use crate::limits::{CAUGHT_UP_ENTRIES, REACH_LIMIT, SILENCE, SNAPSHOT_PAUSE};
+use crate::metrics::Counters;
+use crate::snapshot::{Export, Marks};
+use crate::{Applied, NodeId, ProposeError};
+
+/// The other members, as their leader sees them.
+pub type Followers = BTreeMap<NodeId, Follower>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Follower {
+    pub is_live: bool,
+    /// Entries that it lacks, of all ranges; `None`: it has not answered for all of them.
+    pub lag: Option<u64>,
+}
+
+impl Follower {
+    pub fn is_caught_up(self) -> bool {
+        self.is_live && self.lag.is_some_and(|lag| lag <= CAUGHT_UP_ENTRIES)
+    }
+}
+
+/// A snapshot for a follower. The log behind it is kept.
+pub(super) struct Transfer {
+    marks: Marks,
+    /// `None` while it is on its way.
+    ended_at: Option<Duration>,
+}
+
+impl Transfer {
+    pub(super) fn index_of(&self, range: RangeId) -> u64 {
+        self.marks.iter().find(|(of, _)| *of == range).map_or(0, |(_, state)| state.applied)
+    }
+}
+
+/// Somebody waits until this node has applied so far.
+pub(super) struct Reach<W> {
+    marks: Marks,
+    until: Duration,
+    waiter: W,
+}
+
+impl<W> Driver<W> {
+    pub(super) fn is_live(&self, node: NodeId) -> bool {
+        self.shared.liveness.heard(node).is_some_and(|heard| self.env.mono() < heard.at + SILENCE)
+    }
+
+    /// Whether a snapshot is on its way to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
+    pub(super) fn is_receiving(&self, node: NodeId) -> bool {
+        self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
+    }
+
+    /// Groups whose live replicas have everything stay silent.
+    pub(super) fn follow_up(&mut self) {
+        let now = self.env.mono();
+        self.transfers.retain(|_, transfer| transfer.ended_at.is_none_or(|at| now < at + SNAPSHOT_PAUSE));
+        if matches!(self.office, Office::Following) {
+            // It leads these for a moment, and does not know who lives.
+            let won = self.ranges_where(Group::leads);
+            return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
+        }
+        let others = self.shared.members.present().into_iter().map(|member| member.id);
+        let followers: Followers =
+            others.filter(|id| *id != self.node).map(|id| (id, self.follower(id))).collect();
+        let live: Vec<NodeId> = followers.iter().filter(|(_, f)| f.is_live).map(|(id, _)| *id).collect();
+        for range in self.ranges_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
+            self.with_group(range, Group::ping);
+        }
+        for node in live {
+            if !self.transfers.contains_key(&node) && self.needs_snapshot(node) {
+                self.send_snapshot(node);
+            }
+        }
+        self.shared.followers.store(Arc::new(followers));
+    }
+
+    pub(super) fn follower(&self, node: NodeId) -> Follower {
+        // A range that has just been split off says nothing yet.
+        let lags = self.groups.values().filter(|group| group.leads()).map(|group| group.lag(node));
+        Follower { is_live: self.is_live(node), lag: lags.sum() }
+    }
+
+    fn needs_snapshot(&self, node: NodeId) -> bool {
+        if self.shared.liveness.heard(node).is_some_and(|heard| heard.is_blank) {
+            return self.shared.ranges.all().values().all(|range| range.has_replica(node));
+        }
+        self.groups.values().any(|group| group.leads() && group.has_left_behind(node))
+    }
+
+    fn send_snapshot(&mut self, to: NodeId) {
+        let Some(network) = &self.network else { return };
+        match Export::take(&self.engine) {
+            Ok(export) => {
+                tracing::info!(node = to.0, "sending a snapshot");
+                self.transfers.insert(to, Transfer { marks: export.marks.clone(), ended_at: None });
+                network.transport.send_snapshot(to, export);
+            }
+            Err(error) => self.work.fault = Some(error),
+        }
+    }
+
+    pub(super) fn snapshot_sent(&mut self, to: NodeId, installed: bool) {
+        let Some(transfer) = self.transfers.get_mut(&to) else { return };
+        transfer.ended_at = Some(self.env.mono());
+        Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
+        for (range, state) in transfer.marks.clone() {
+            self.with_group(range, |group| match group.leads() {
+                true if installed => group.has_installed(to, state.applied),
+                true => group.unreachable(to),
+                false => {}
+            });
+        }
+    }
+
+    pub(super) fn reach(&mut self, marks: Marks, waiter: W) {
+        self.work.reaches.push(Reach { marks, until: self.env.mono() + REACH_LIMIT, waiter });
+    }
+
+    /// What another node has applied is committed: this one need not wait for its leader to say so.
+    pub(super) fn check_reaches(&mut self) {
+        for mut reach in std::mem::take(&mut self.work.reaches) {
+            let groups = &self.groups;
+            reach
+                .marks
+                .retain(|(range, state)| groups.get(range).is_none_or(|g| g.applied_index() < state.applied));
+            for (range, state) in &reach.marks {
+                if self.groups.get_mut(range).is_some_and(|group| group.commit_to(state.applied, state.term))
+                {
+                    self.touch(*range);
+                }
+            }
+            match self.groups.get(&META).map(|meta| Applied { range: META, index: meta.applied_index() }) {
+                Some(applied) if reach.marks.is_empty() => self.answers.push((reach.waiter, Ok(applied))),
+                _ if reach.until <= self.env.mono() => {
+                    self.answers.push((reach.waiter, Err(ProposeError::Behind)))
+                }
+                _ => self.work.reaches.push(reach),
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! A snapshot takes the place of what the engine holds.
+//!
+//! In this order: the decision is durable, then the engine, then the log; then the decision goes. A start that finds it
+//! does all of it again (`open`), so that nobody ever sees half of it.
+
+use storage::engine::{ApplyState, Engine as _, RangeId};
+use storage::log::{HardState, LogBatch, RaftLog};
+
+use super::{Driver, Office, Work};
+use crate::keys::META;
+use crate::metrics::Counters;
+use crate::snapshot::{Inbox, Marks};
+use crate::{Applied, ProposeError, Result};
+
+pub(super) struct Install<W> {
+    marks: Marks,
+    waiter: W,
+    /// A full disk has interrupted it: the engine may hold any part of it.
+    is_decided: bool,
+}
+
+/// Whether a snapshot has everything that an engine has, which is applied up to `own`.
+pub fn covers(snapshot: &Marks, own: &Marks) -> bool {
+    let has = |range, applied| snapshot.iter().any(|(of, state)| *of == range && state.applied >= applied);
+    has(META, 1) && own.iter().all(|(range, state)| has(*range, state.applied))
+}
+
+impl<W> Driver<W> {
+    pub(super) fn offer_snapshot(&mut self, marks: Marks, waiter: W) {
+        match self.work.install {
+            None => self.work.install = Some(Install { marks, waiter, is_decided: false }),
+            Some(_) => self.answers.push((waiter, Err(ProposeError::Overloaded))),
+        }
+    }
+
+    /// Nothing may be appended and not synced, or half applied.
+    pub(super) fn install(&mut self) -> Result<()> {
+        let inbox = self.network.as_ref().map(|network| network.inbox.clone());
+        let install = self.work.install.as_mut().expect("asked for by the caller");
+        let is_welcome = install.is_decided
+            || matches!(self.office, Office::Following) && covers(&install.marks, &self.engine.ranges()?);
+        let answer = match inbox.filter(|_| is_welcome) {
+            Some(inbox) => {
+                install.is_decided = true;
+                let marks = install.marks.clone();
+                Ok(self.replace_engine(&inbox, &marks)?)
+            }
+            None => Err(ProposeError::RangeChanged),
+        };
+        self.answers.extend(self.work.install.take().map(|install| (install.waiter, answer)));
+        Ok(())
+    }
+
+    fn replace_engine(&mut self, inbox: &Inbox, marks: &Marks) -> Result<Applied> {
+        // What the groups have not written yet, they have not spoken of.
+        self.groups.clear();
+        let (install, reaches) = (self.work.install.take(), std::mem::take(&mut self.work.reaches));
+        self.work = Work { install, reaches, ..Work::default() };
+        self.handler.replaced();
+        inbox.decide(marks)?;
+        self.finish_install(inbox, marks)?;
+        self.open_all()?;
+        inbox.clear()?;
+        self.handler.replaced();
+        Counters::add(&self.shared.counters.snapshots_installed, 1);
+        tracing::info!(ranges = marks.len(), "a snapshot is installed");
+        Ok(Applied { range: META, index: self.groups.get(&META).map_or(0, |meta| meta.applied_index()) })
+    }
+
+    /// Engine, then log. Doing it twice changes nothing.
+    pub(super) fn finish_install(&self, inbox: &Inbox, marks: &Marks) -> Result<()> {
+        inbox.load(&self.engine, marks)?;
+        let (mut log, mut batch) = (self.log.lock(), LogBatch::new());
+        for (range, state) in marks {
+            begin_behind(&log, &mut batch, *range, *state)?;
+        }
+        log.append(&batch)?;
+        Ok(log.sync()?)
+    }
+}
+
+/// Makes a group's log fit an engine that holds everything up to `state`. Entries that follow that one stay: they may
+/// have been acknowledged. So does the vote.
+fn begin_behind(log: &RaftLog, batch: &mut LogBatch, range: RangeId, state: ApplyState) -> Result<()> {
+    let mut hard_state = log.state(range).map(|group| group.hard_state).unwrap_or_default();
+    if log.term(range, state.applied)? != Some(state.term) {
+        batch.install_snapshot(range, state.applied, state.term);
+    }
+    if hard_state.term < state.term {
+        hard_state = HardState { term: state.term, vote: 0, ..hard_state };
+    }
+    batch.hard_state(range, HardState { commit: hard_state.commit.max(state.applied), ..hard_state });
+    Ok(())
+}

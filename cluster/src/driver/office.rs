@@ -1,0 +1,225 @@
+//! The lease of all ranges, from its beginning to its end.
+//!
+//! 1. The node wins the meta group (`elect`), and then every other one: it *gathers*. A group is *begun* when the first
+//!    entry of its term is applied, and with it everything older.
+//! 2. When all are begun, a limit for the timestamp oracle goes through the meta group: it *opens*. That this commits
+//!    shows that nobody has been elected since, so nobody has served since the groups were begun.
+//! 3. It *serves*, with a timestamp taken after that as floor.
+//!
+//! Whatever it loses, it *resigns* from everything. So each lease has a new raft term in every group, whose first entry
+//! stands behind all that older leases have proposed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::Ts;
+use storage::engine::{Engine as _, RangeId, WriteBatch};
+
+use super::Driver;
+use crate::command::Command;
+use crate::group::{Group, Lead, Origin};
+use crate::keys::{self, META};
+use crate::limits::{HAND_OVER_LIMIT, RELUCTANT_FOR};
+use crate::members::MemberState;
+use crate::metrics::Counters;
+use crate::{Descriptor, Error, Lease, NodeId, ProposeError, Result, Term};
+
+pub(super) enum Office {
+    Following,
+    Gathering,
+    Opening,
+    Serving(Arc<Lease>),
+    /// The lease is over; the node waits until another one holds all of its log.
+    Leaving {
+        until: Duration,
+    },
+}
+
+impl<W> Driver<W> {
+    /// The lease that this node serves under.
+    pub fn lease(&self) -> Option<&Arc<Lease>> {
+        match &self.office {
+            Office::Serving(lease) if !lease.is_over() => Some(lease),
+            _ => None,
+        }
+    }
+
+    /// Stores a higher limit for the timestamp oracle.
+    pub(super) fn raise_tso_limit(&mut self) {
+        if self.lease().is_none() {
+            return self.tso.refused();
+        }
+        let limit = self.tso.wanted_limit();
+        self.propose(META, Command::Write(tso_limit(limit)), Origin::TsoLimit(limit));
+    }
+
+    /// Follows what raft has made of a group.
+    pub(super) fn check_lead(&mut self, range: RangeId) {
+        let Some(group) = self.groups.get(&range) else { return };
+        if group.leads() {
+            if range == META && self.timers.led_term != group.term() {
+                self.take_office(group.term());
+            }
+            return;
+        }
+        let was_led = group.lead != Lead::None || range == META;
+        // A node that is alone has met a full disk, and will lead the group again.
+        if !was_led || group.lead == Lead::Served && self.is_alone() {
+            return;
+        }
+        match self.office {
+            Office::Gathering | Office::Following if range != META => {
+                self.groups.entry(range).and_modify(|group| group.lead = Lead::None);
+            }
+            _ => self.resign(None),
+        }
+    }
+
+    fn take_office(&mut self, term: u64) {
+        (self.timers.led_term, self.timers.elected_at) = (term, self.env.mono());
+        if self.lease().is_none() || !self.is_alone() {
+            self.leave_groups(|group| group.range != META);
+            self.office = Office::Gathering;
+        }
+        self.shared.liveness.lead(term, self.quorum());
+        self.gather();
+    }
+
+    /// The first entry of this node's `term` is applied.
+    pub(super) fn begin_lead(&mut self, range: RangeId, term: u64) -> Result<()> {
+        let is_new = |group: &Group<W>| group.leads() && group.term() == term && group.lead == Lead::None;
+        if !self.groups.get(&range).is_some_and(is_new) {
+            return Ok(());
+        }
+        let Some(descriptor) = self.stored_descriptor(range)? else {
+            let first = Descriptor::first(range, keys::first_span(range), self.node);
+            self.propose(range, Command::Write(first.stored()), Origin::Descriptor);
+            return Ok(());
+        };
+        self.shared.ranges.put([descriptor]);
+        self.with_group(range, |group| group.lead = Lead::Begun);
+        self.serve_new_ranges();
+        self.pass_on_leads();
+        Ok(())
+    }
+
+    pub(super) fn open_when_gathered(&mut self) -> Result<()> {
+        let is_begun = |group: &Group<W>| group.leads() && group.lead == Lead::Begun;
+        if !matches!(self.office, Office::Gathering) || !self.groups.values().all(is_begun) {
+            return Ok(());
+        }
+        let stored = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
+        let limit = self.tso.first_limit(stored);
+        let mut batch = tso_limit(limit);
+        if self.shared.members.get(self.node).is_none() {
+            keys::put(&mut batch, keys::node(self.node), &[]);
+        }
+        self.office = Office::Opening;
+        self.propose(META, Command::Write(batch), Origin::Opening { stored, limit });
+        Ok(())
+    }
+
+    /// The opening is applied.
+    pub(super) fn serve(&mut self, stored: Ts, limit: Ts) -> Result<()> {
+        if !matches!(self.office, Office::Opening) {
+            return Ok(());
+        }
+        self.tso.open(stored, limit);
+        let floor = self.tso.try_next()?.ok_or(Error::TimestampsExhausted)?;
+        let lease = Lease::new(Term(self.timers.led_term), floor, self.env.clone());
+        self.groups.values_mut().for_each(|group| group.lead = Lead::Served);
+        self.office = Office::Serving(lease.clone());
+        Counters::add(&self.shared.counters.leases, 1);
+        if !self.is_alone() {
+            tracing::info!(term = lease.term().0, "this node leads");
+        }
+        self.shared.liveness.serve(Some(lease));
+        Ok(())
+    }
+
+    /// Takes the ranges that splits have made into the lease. Only while that is valid: a node that has slept may have won
+    /// one in which a later lease has written.
+    pub(super) fn serve_new_ranges(&mut self) {
+        if self.lease().is_some_and(|lease| lease.is_valid()) {
+            let begun = self.groups.values_mut().filter(|group| group.lead == Lead::Begun);
+            begun.for_each(|group| group.lead = Lead::Served);
+        }
+    }
+
+    pub(super) fn hand_over(&mut self) {
+        if self.lease().is_some() && self.successors().next().is_some() {
+            self.shared.liveness.serve(None);
+            self.office = Office::Leaving { until: self.env.mono() + HAND_OVER_LIMIT };
+            self.leave_when_followed();
+        }
+    }
+
+    /// Resigns as soon as that leaves no proposal open, and lets the successor win at once.
+    pub(super) fn leave_when_followed(&mut self) {
+        let Office::Leaving { until } = self.office else { return };
+        let has_all = |node: &NodeId| {
+            let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
+            self.groups.values().all(is_settled)
+        };
+        let successor = self.successors().find(has_all);
+        if successor.is_some() || until <= self.env.mono() {
+            tracing::info!(to = successor.map(|node| node.0), "this node hands the lead over");
+            self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
+            self.resign(successor);
+        }
+    }
+
+    /// Voters that could lead now; those that drain only if there is no other.
+    fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
+        let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
+        live.retain(|node| *node != self.node && self.is_live(*node));
+        if live.iter().any(|node| self.is_active(*node)) {
+            live.retain(|node| self.is_active(*node));
+        }
+        live.into_iter()
+    }
+
+    pub(super) fn is_active(&self, node: NodeId) -> bool {
+        self.shared.members.all().get(&node).is_none_or(|member| member.state == MemberState::Active)
+    }
+
+    /// The node stops: nobody has to wait for its promises to run out.
+    pub fn leave(&mut self) {
+        self.resign(None);
+    }
+
+    /// Resigns, and lets the others stand first.
+    pub(super) fn give_way(&mut self) {
+        self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
+        self.resign(None);
+    }
+
+    /// Ends the lease, if there is one, and every lead. Nobody who waits learns the outcome here.
+    pub(super) fn resign(&mut self, successor: Option<NodeId>) {
+        if matches!(std::mem::replace(&mut self.office, Office::Following), Office::Following) {
+            return;
+        }
+        self.shared.liveness.release(successor);
+        self.tso.close();
+        self.shared.followers.store(Arc::default());
+        self.leave_groups(|_| true);
+    }
+
+    pub(super) fn leave_groups(&mut self, which: impl Fn(&Group<W>) -> bool) {
+        let mut abandoned = vec![];
+        for range in self.ranges_where(which) {
+            self.with_group(range, |group| {
+                group.step_down();
+                group.lead = Lead::None;
+                abandoned.extend(group.abandon());
+            });
+        }
+        abandoned.into_iter().for_each(|(_, origin)| self.answer(origin, Err(ProposeError::Unknown)));
+    }
+}
+
+fn tso_limit(limit: Ts) -> WriteBatch {
+    let mut batch = WriteBatch::new();
+    keys::put(&mut batch, keys::tso_limit(), &limit.0.to_be_bytes());
+    batch
+}

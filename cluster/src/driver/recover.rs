@@ -1,0 +1,78 @@
+//! When a majority is lost for good: one node's disk becomes a cluster of its own.
+//!
+//! Every entry of its log counts as committed, since any of them may have been acknowledged. What only the others had is
+//! lost. The others are removed; they must not come back with their old directories.
+
+use storage::Ts;
+use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, WriteBatch};
+use storage::log::{HardState, LogBatch};
+
+use super::Driver;
+use crate::descriptor::Role;
+use crate::keys::{self, META};
+use crate::members::{Member, MemberState};
+use crate::{Error, NodeId, Result};
+
+/// What a recovery has to go by.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Recovery {
+    /// The members that it removes.
+    pub others: Vec<Member>,
+    pub voters: Vec<NodeId>,
+    /// Of all its logs, since the founding: tells which of two nodes knows more.
+    pub entries: u64,
+    /// Entries that this node holds without knowing whether they were committed.
+    pub uncertain_entries: u64,
+    /// The limit of the timestamp oracle as this node knows it: up to two seconds ahead of the last commit that it had heard of.
+    pub known_until: Ts,
+}
+
+impl<W> Driver<W> {
+    /// Changes nothing.
+    pub fn survey(&self) -> Result<Recovery> {
+        let what = "this node has not received any data yet".to_owned();
+        let meta = self.shared.ranges.get(META).ok_or(Error::Mismatch { range: META, what })?;
+        let mut others = self.shared.members.present();
+        others.retain(|member| member.id != self.node);
+        let uncertain_entries =
+            self.groups.values().map(|group| group.last_index() - group.applied_index()).sum();
+        let entries = self.groups.values().map(|group| group.last_index()).sum();
+        let known_until = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
+        Ok(Recovery { others, voters: meta.voters(), entries, uncertain_entries, known_until })
+    }
+
+    /// For a driver that was just opened. If it is interrupted it can be done again.
+    pub fn recover_alone(mut self) -> Result<()> {
+        self.commit_everything()?;
+        self.open_all()?;
+        let mut turn: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
+        for (range, descriptor) in self.shared.ranges.all() {
+            let mut descriptor = (*descriptor).clone();
+            let own = descriptor.replicas.iter().find(|replica| replica.node == self.node);
+            let what = "this node has been taken out of it".to_owned();
+            let own = *own.ok_or(Error::Mismatch { range, what })?;
+            descriptor.replicas = vec![crate::descriptor::Replica { role: Role::Voter, ..own }];
+            descriptor.conf_version += 1;
+            let mut batch = descriptor.stored();
+            for mut member in self.shared.members.present().into_iter().filter(|_| range == META) {
+                member.state =
+                    if member.id == self.node { MemberState::Active } else { MemberState::Removed };
+                member.put(&mut batch);
+            }
+            turn.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or_default()));
+        }
+        self.engine
+            .apply(&turn.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>())?;
+        Ok(self.engine.checkpoint()?)
+    }
+
+    fn commit_everything(&mut self) -> Result<()> {
+        let (mut log, mut batch) = (self.log.lock(), LogBatch::new());
+        for range in log.groups() {
+            let Some(state) = log.state(range) else { continue };
+            batch.hard_state(range, HardState { commit: state.last, ..state.hard_state });
+        }
+        log.append(&batch)?;
+        Ok(log.sync()?)
+    }
+}

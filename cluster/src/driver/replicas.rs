@@ -1,0 +1,142 @@
+//! Brings the replicas of every range in line with the members and with `placement`, one change at a time.
+//!
+//! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly:
+//! raft may forget to by itself. No step is remembered: whoever leads looks at what there is, and takes the next one.
+
+use std::collections::BTreeSet;
+
+use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
+use storage::engine::Engine as _;
+
+use super::Driver;
+use crate::group::Lead;
+use crate::keys::META;
+use crate::members::Member;
+use crate::placement::{self, Candidate, Health};
+use crate::{Descriptor, NodeId, Result};
+
+/// What every range should have.
+struct Wanted {
+    voters: BTreeSet<NodeId>,
+    /// The voters too.
+    replicas: BTreeSet<NodeId>,
+}
+
+impl<W> Driver<W> {
+    pub(super) fn place_replicas(&mut self) {
+        let Some(wanted) = self.lease().and_then(|_| self.wanted()) else { return };
+        let ranges = self.shared.ranges.all();
+        let is_settled = |d: &Descriptor| {
+            d.former_voters().is_empty() && wanted.voters == d.voters().into_iter().collect()
+        };
+        // Who can win the meta group must be able to win the others: it changes its voters last.
+        let others_settled =
+            ranges.values().all(|descriptor| descriptor.range == META || is_settled(descriptor));
+        for (range, descriptor) in ranges {
+            let is_free = self.groups.get(&range).is_some_and(|g| g.lead == Lead::Served && !g.is_changing());
+            let Some(change) = next_change(&descriptor, &wanted).filter(|_| is_free) else { continue };
+            if range != META || others_settled || change.enter_joint().is_none() {
+                self.with_group(range, |group| group.propose_change(change));
+            }
+        }
+    }
+
+    fn wanted(&self) -> Option<Wanted> {
+        let (members, now) = (self.shared.members.present(), self.shared.ranges.get(META)?.voters());
+        let candidate = |member: &Member| Candidate {
+            id: member.id,
+            locality: member.profile.locality.clone(),
+            stays: member.state.stays(),
+            votes: now.contains(&member.id),
+            health: self.health(member.id),
+        };
+        let voters = placement::voters(&members.iter().map(candidate).collect::<Vec<_>>(), self.node);
+        let staying = members.iter().filter(|member| member.state.stays()).map(|member| member.id);
+        let replicas = staying.chain(voters.iter().copied()).chain(now).collect();
+        voters.contains(&self.node).then_some(Wanted { voters, replicas })
+    }
+
+    fn health(&self, node: NodeId) -> Health {
+        let follower = self.follower(node);
+        let heard = self.shared.liveness.heard(node).map(|heard| heard.at).unwrap_or_default();
+        let silent = self.env.mono().saturating_sub(heard.max(self.timers.elected_at));
+        match &self.network {
+            _ if node == self.node || follower.is_caught_up() => Health::CaughtUp,
+            _ if follower.is_live => Health::Behind,
+            Some(network) if silent > network.replace_after => Health::Dead,
+            _ => Health::Silent,
+        }
+    }
+
+    /// The engine holds the new descriptor.
+    pub(super) fn replicas_changed(&mut self, change: &ConfChangeV2, descriptor: Descriptor) -> Result<()> {
+        let range = descriptor.range;
+        self.groups.get_mut(&range).expect("commits come from a group of this node").apply_change(change)?;
+        if range == META && change.leave_joint() {
+            let voters: Vec<u64> = descriptor.voters().iter().map(|node| node.0).collect();
+            tracing::info!(?voters, "the voters have changed");
+        }
+        self.shared.ranges.put([descriptor]);
+        if range == META {
+            self.shared.liveness.set_quorum(self.quorum());
+        }
+        Ok(())
+    }
+
+    pub(super) fn load_members(&self) -> Result<()> {
+        self.shared.members.load(&self.engine.snapshot())?;
+        let others = self.shared.members.present().into_iter().map(|member| member.id);
+        self.shared.liveness.set_peers(others.filter(|id| *id != self.node).collect());
+        Ok(())
+    }
+}
+
+/// The next step of a range towards what is wanted; `None`: it is there.
+fn next_change(descriptor: &Descriptor, wanted: &Wanted) -> Option<ConfChangeV2> {
+    let single =
+        |change_type, node: &NodeId| ConfChangeSingle { change_type, node_id: node.0, ..Default::default() };
+    let change = |transition, changes: Vec<_>| {
+        Some(ConfChangeV2 { transition, changes: changes.into(), ..Default::default() })
+    };
+    if !descriptor.former_voters().is_empty() {
+        return change(ConfChangeTransition::Auto, vec![]);
+    }
+    if let Some(new) = wanted.replicas.iter().find(|node| !descriptor.has_replica(**node)) {
+        return change(ConfChangeTransition::Auto, vec![single(ConfChangeType::AddLearnerNode, new)]);
+    }
+    let voters: BTreeSet<NodeId> = descriptor.voters().into_iter().collect();
+    if voters != wanted.voters {
+        let incoming = wanted.voters.difference(&voters).map(|node| single(ConfChangeType::AddNode, node));
+        let outgoing =
+            voters.difference(&wanted.voters).map(|node| single(ConfChangeType::AddLearnerNode, node));
+        return change(ConfChangeTransition::Explicit, incoming.chain(outgoing).collect());
+    }
+    let gone = descriptor.replicas.iter().find(|replica| !wanted.replicas.contains(&replica.node))?;
+    change(ConfChangeTransition::Auto, vec![single(ConfChangeType::RemoveNode, &gone.node)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::descriptor::Role;
+    use crate::keys;
+
+    #[test]
+    fn a_voter_is_replaced_by_way_of_a_learner_and_joint_consensus() {
+        let nodes = |ids: &[u64]| ids.iter().map(|id| NodeId(*id)).collect::<BTreeSet<_>>();
+        let mut descriptor = Descriptor::first(META, keys::first_span(META), NodeId(1));
+        let mut steps = vec![];
+        for ids in [[1, 2, 3], [1, 2, 4]] {
+            while let Some(change) =
+                next_change(&descriptor, &Wanted { voters: nodes(&ids), replicas: nodes(&ids) })
+            {
+                descriptor = Descriptor::decode(&descriptor.changed(&change).encode()).unwrap();
+                let letter = |role: Role| ["v", "l", "i", "o"][role as usize];
+                steps
+                    .push(descriptor.replicas.iter().map(|replica| letter(replica.role)).collect::<String>());
+            }
+        }
+        assert_eq!(steps, ["vl", "vll", "vii", "vvv", "vvvl", "vvoi", "vvlv", "vvv"]);
+        assert_eq!(descriptor.voters(), [1, 2, 4].map(NodeId));
+    }
+}

@@ -1,0 +1,106 @@
+//! A group's part in elections, and the messages that come to it.
+
+use std::time::Duration;
+
+use raft::eraftpb::{Message, MessageType};
+use raft::{INVALID_ID, StateRole};
+
+use super::Group;
+use crate::NodeId;
+use crate::limits::{ASK_AGAIN, ELECTION};
+
+/// How often the patience with an election doubles.
+const MOST_DOUBLINGS: u32 = 3;
+
+/// When this replica may stand next.
+#[derive(Default)]
+pub(super) struct Candidacy {
+    not_before: Duration,
+    /// Votes that it has cast since it last knew a leader.
+    votes: u32,
+    /// Who has refused it for a longer log, since it asked last.
+    ahead: Vec<NodeId>,
+    /// How often it has asked one of those to stand.
+    appeals: usize,
+}
+
+impl<W> Group<W> {
+    /// Steps a message of another replica. `stagger` keeps the candidacies of the nodes apart.
+    pub(crate) fn receive(&mut self, message: Message, now: Duration, stagger: Duration) {
+        let (from, raft) = (NodeId(message.from), &self.raw.raft);
+        let before = (raft.term, raft.vote);
+        let is_refusal = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;
+        if is_refusal && message.term <= raft.term && !self.candidacy.ahead.contains(&from) {
+            self.candidacy.ahead.push(from);
+        }
+        // Raft refuses answers of nodes that are no replicas any more.
+        let _ = self.raw.step(message);
+        let (raft, candidacy) = (&self.raw.raft, &mut self.candidacy);
+        if raft.leader_id != INVALID_ID {
+            candidacy.votes = 0;
+            candidacy.ahead.clear();
+        } else if raft.vote != INVALID_ID && (raft.term, raft.vote) != before {
+            // The election may take long, on slow disks: another one would only begin it anew.
+            candidacy.not_before = now + ELECTION * (1 << candidacy.votes.min(MOST_DOUBLINGS)) + stagger;
+            candidacy.votes += 1;
+        }
+    }
+
+    pub(crate) fn is_voter(&self) -> bool {
+        self.raw.raft.promotable()
+    }
+
+    /// Whether this replica is a majority by itself.
+    pub(crate) fn is_only_voter(&self) -> bool {
+        self.is_voter() && self.raw.raft.prs().is_singleton()
+    }
+
+    pub(crate) fn is_candidate(&self) -> bool {
+        self.raw.raft.state == StateRole::Candidate
+    }
+
+    pub(crate) fn may_stand(&self, now: Duration) -> bool {
+        let is_durable = self.raw.raft.raft_log.persisted == self.last_index();
+        let is_due = self.candidacy.not_before <= now || self.is_only_voter();
+        self.is_voter() && !self.leads() && is_durable && is_due
+    }
+
+    /// Asks whether it would be elected, and stands if so. Raft does nothing while a change of the replicas is not applied.
+    pub(crate) fn campaign(&mut self, now: Duration) {
+        self.candidacy.not_before = now + ASK_AGAIN;
+        self.candidacy.ahead.clear();
+        if let Err(error) = self.raw.campaign() {
+            tracing::warn!(range = self.range.0, %error, "raft refused to campaign");
+        }
+    }
+
+    /// Leaves the election alone until then.
+    pub(crate) fn hold_back(&mut self, until: Duration) {
+        self.candidacy.not_before = until;
+    }
+
+    /// One of the replicas that have refused this one, which is given time to win; another one each time.
+    pub(crate) fn appeal(&mut self, now: Duration) -> Option<NodeId> {
+        let candidacy = &mut self.candidacy;
+        let mut ahead = std::mem::take(&mut candidacy.ahead);
+        ahead.sort_unstable();
+        let node = *ahead.get(candidacy.appeals.checked_rem(ahead.len())?)?;
+        candidacy.appeals += 1;
+        candidacy.not_before = now + ELECTION;
+        Some(node)
+    }
+
+    /// Leads no more, and is no candidate.
+    pub(crate) fn step_down(&mut self) {
+        let raft = &mut self.raw.raft;
+        if raft.state != StateRole::Follower {
+            raft.become_follower(raft.term, INVALID_ID);
+        }
+    }
+
+    /// Tells `node` to stand as soon as it holds the whole log. May be repeated.
+    pub(crate) fn transfer_to(&mut self, node: NodeId) {
+        self.raw.raft.abort_leader_transfer();
+        self.raw.transfer_leader(node.0);
+    }
+}

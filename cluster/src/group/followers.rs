@@ -1,0 +1,82 @@
+//! What the leader of a group knows of the other replicas, and how it changes who they are.
+
+use raft::eraftpb::ConfChangeV2;
+use raft::{Progress, ProgressState};
+
+use super::Group;
+use crate::{Error, NodeId, Result};
+
+impl<W> Group<W> {
+    /// Whether there is no other replica, not even a learner.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.others().next().is_none() && self.is_voter()
+    }
+
+    /// The other replicas, each with the index up to which it holds this leader's log.
+    pub(crate) fn matched(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.others().map(|(node, progress)| (node, progress.matched))
+    }
+
+    /// Entries that a replica lacks; `None`: it is none, or has not answered this leader.
+    pub(crate) fn lag(&self, node: NodeId) -> Option<u64> {
+        let progress = self.raw.raft.prs().get(node.0).filter(|progress| progress.matched > 0)?;
+        Some(self.last_index().saturating_sub(progress.matched))
+    }
+
+    /// Whether a replica lacks entries, or the news that they are committed.
+    pub(crate) fn owes(&self, node: NodeId) -> bool {
+        let log = &self.raw.raft.raft_log;
+        let is_behind = |p: &Progress| p.matched < log.last_index() || p.committed_index < log.committed;
+        self.raw.raft.prs().get(node.0).is_some_and(is_behind)
+    }
+
+    /// Whether the entry that a replica needs next is gone.
+    pub(crate) fn has_left_behind(&self, node: NodeId) -> bool {
+        let first = self.raw.raft.raft_log.first_index();
+        self.raw.raft.prs().get(node.0).is_some_and(|progress| progress.next_idx < first)
+    }
+
+    /// Tells the replicas what is committed; their answers bring what was lost on its way again.
+    pub(crate) fn ping(&mut self) {
+        self.raw.ping();
+    }
+
+    /// Messages for a replica were dropped.
+    pub(crate) fn unreachable(&mut self, node: NodeId) {
+        self.raw.report_unreachable(node.0);
+    }
+
+    /// A replica has installed a snapshot that holds everything up to `index`.
+    pub(crate) fn has_installed(&mut self, node: NodeId, index: u64) {
+        let last = self.last_index();
+        let Some(progress) = self.raw.raft.mut_prs().get_mut(node.0) else { return };
+        if progress.matched < index && index <= last {
+            progress.become_snapshot(index);
+            progress.become_probe();
+        } else if progress.state == ProgressState::Replicate {
+            progress.become_probe();
+        }
+    }
+
+    /// Whether a change of the replicas may be in the log and not applied.
+    pub(crate) fn is_changing(&self) -> bool {
+        self.raw.raft.has_pending_conf()
+    }
+
+    /// Nobody waits for it: whoever leads looks again at what there is.
+    pub(crate) fn propose_change(&mut self, change: ConfChangeV2) {
+        if let Err(error) = self.raw.propose_conf_change(vec![], change) {
+            tracing::debug!(range = self.range.0, %error, "a change of the replicas was not taken");
+        }
+    }
+
+    pub(crate) fn apply_change(&mut self, change: &ConfChangeV2) -> Result<()> {
+        let applied = self.raw.apply_conf_change(change);
+        applied.map(drop).map_err(|e| Error::Raft { range: self.range, what: e.to_string() })
+    }
+
+    fn others(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
+        let raft = &self.raw.raft;
+        raft.prs().iter().filter(|(id, _)| **id != raft.id).map(|(id, progress)| (NodeId(*id), progress))
+    }
+}

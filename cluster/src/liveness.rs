@@ -1,0 +1,225 @@
+//! Promises between nodes: what makes a lease valid, and what tells followers that their leader is gone.
+//!
+//! The leader of the meta group sends a beat to every node. Who answers promises not to vote in the meta group, not even
+//! for itself, for [`PROMISE`] from its own receipt. The leader counts each promise from its own sending, and for less than
+//! was given: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
+//!
+//! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
+//! the old lease counts. That node votes only when its promise has run out, or was given back by a leader that had ended its
+//! lease before. After a restart it waits out the promise that it may have given. Having voted it promises nothing to older
+//! terms.
+//!
+//! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops beating when the
+//! loop waits for its disk for too long: the others then elect another leader.
+//!
+//! One lock, held for moments; a [`Ballot`] holds it while raft casts a vote.
+
+mod lead;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::watch;
+
+use crate::driver::PlantedBug;
+use crate::lease::nanos;
+use crate::limits::{PROMISE, SYNC_STALL, TURN_STALL};
+use crate::transport::{Pulse, Transport};
+use crate::{Env, Lease, NodeId, Seat, Term};
+use lead::Lead;
+pub(crate) use lead::Quorum;
+
+/// See the module.
+pub struct Liveness {
+    node: NodeId,
+    env: Arc<dyn Env>,
+    transport: Option<Arc<dyn Transport>>,
+    state: Mutex<State>,
+    seat: watch::Sender<Seat>,
+    /// When the loop counts as stalled, for the disk and for any reason: nanoseconds, `u64::MAX` while it is not busy.
+    disk_stalls_at: AtomicU64,
+    turn_stalls_at: AtomicU64,
+    planted: Option<PlantedBug>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Nothing is promised to terms below it: this node has voted in it, or the leader before it has left.
+    least_term: u64,
+    promise: Promise,
+    lead: Option<Lead>,
+    /// Whom a leader beats.
+    peers: Vec<NodeId>,
+    /// This node holds no range yet.
+    is_blank: bool,
+    heard: BTreeMap<NodeId, Heard>,
+}
+
+/// The last promise, which may have run out.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Promise {
+    /// `None`: to whoever led before this process began.
+    pub(crate) to: Option<NodeId>,
+    pub(crate) until: Duration,
+    term: u64,
+    pub(crate) serves: Option<Term>,
+    /// Whom the leader named when it gave the promise back.
+    pub(crate) successor: Option<NodeId>,
+}
+
+/// The last pulse of another node.
+#[derive(Clone, Copy, Debug)]
+pub struct Heard {
+    /// By this node's monotonic clock.
+    pub at: Duration,
+    pub is_blank: bool,
+    /// How far its wall clock is ahead of this node's.
+    pub clock_offset_millis: i64,
+}
+
+/// Leave to vote in the meta group: nothing is promised while it is held.
+pub(crate) struct Ballot<'l>(MutexGuard<'l, State>);
+
+impl Ballot<'_> {
+    /// Raft is in `term` now, and may have voted.
+    pub(crate) fn cast(mut self, term: u64) {
+        self.0.least_term = self.0.least_term.max(term);
+    }
+}
+
+impl Liveness {
+    pub(crate) fn new(
+        node: NodeId,
+        env: Arc<dyn Env>,
+        transport: Option<Arc<dyn Transport>>,
+        planted: Option<PlantedBug>,
+    ) -> Liveness {
+        let forgets = planted == Some(PlantedBug::RestartForgetsPromise);
+        let until = env.mono() + if forgets { Duration::ZERO } else { PROMISE };
+        let state = State { promise: Promise { until, ..Promise::default() }, ..State::default() };
+        Liveness {
+            node,
+            env,
+            transport,
+            state: Mutex::new(state),
+            seat: watch::Sender::default(),
+            disk_stalls_at: AtomicU64::new(u64::MAX),
+            turn_stalls_at: AtomicU64::new(u64::MAX),
+            planted,
+        }
+    }
+
+    /// Follows who serves.
+    pub fn seat(&self) -> watch::Receiver<Seat> {
+        self.seat.subscribe()
+    }
+
+    pub fn heard(&self, node: NodeId) -> Option<Heard> {
+        self.state.lock().heard.get(&node).copied()
+    }
+
+    /// Beats, and notices what has run out. To be called every [`TICK`](crate::limits::TICK).
+    pub fn tick(&self) {
+        let (mut state, now) = (self.state.lock(), self.env.mono());
+        self.beat(&mut state, now);
+        self.publish(&state, now);
+    }
+
+    pub fn receive(&self, from: NodeId, pulse: Pulse) {
+        let (mut state, now) = (self.state.lock(), self.env.mono());
+        let heard = |is_blank, wall_millis: u64| {
+            let clock_offset_millis = wall_millis.wrapping_sub(self.env.wall_millis()).cast_signed();
+            Heard { at: now, is_blank, clock_offset_millis }
+        };
+        match pulse {
+            Pulse::Beat { term, sent, serves, wall_millis } => {
+                state.heard.insert(from, heard(false, wall_millis));
+                let promise = Promise { to: Some(from), until: now + PROMISE, term, serves, successor: None };
+                self.support(&mut state, promise, sent, now);
+            }
+            Pulse::Support { term, sent, is_blank, wall_millis } => {
+                state.heard.insert(from, heard(is_blank, wall_millis));
+                if let Some(lead) = &mut state.lead {
+                    lead.supported(from, term, sent);
+                }
+                self.renew(&state);
+            }
+            Pulse::Release { term, successor } => {
+                state.least_term = state.least_term.max(term.saturating_add(1));
+                let promise = &mut state.promise;
+                if promise.to == Some(from) && promise.term == term {
+                    (promise.until, promise.successor) = (promise.until.min(now), successor);
+                }
+            }
+        }
+        self.publish(&state, now);
+    }
+
+    /// The loop begins to wait for its disk, or has the answer.
+    pub fn waits_for_disk(&self, since: Option<Duration>) {
+        self.disk_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + SYNC_STALL)), SeqCst);
+    }
+
+    /// The loop begins a turn, or has ended it.
+    pub fn turns(&self, since: Option<Duration>) {
+        self.turn_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + TURN_STALL)), SeqCst);
+    }
+
+    /// What the loop has found on its disk, or in a snapshot.
+    pub(crate) fn opened(&self, meta_term: Option<u64>) {
+        let mut state = self.state.lock();
+        state.is_blank = meta_term.is_none();
+        state.least_term = state.least_term.max(meta_term.unwrap_or(0));
+    }
+
+    pub(crate) fn set_peers(&self, peers: Vec<NodeId>) {
+        self.state.lock().peers = peers;
+    }
+
+    pub(crate) fn promise(&self) -> Promise {
+        self.state.lock().promise
+    }
+
+    /// `None`: this node has promised not to vote, or counts itself for its own lease.
+    pub(crate) fn ballot(&self) -> Option<Ballot<'_>> {
+        let state = self.state.lock();
+        let is_free = state.lead.is_none() && state.promise.until <= self.env.mono();
+        is_free.then_some(Ballot(state))
+    }
+
+    /// Gives a promise, if this node may.
+    fn support(&self, state: &mut State, promise: Promise, sent: Duration, now: Duration) {
+        let Promise { to: Some(leader), term, .. } = promise else { return };
+        let own_term = state.lead.as_ref().map_or(0, Lead::term);
+        if term < state.least_term.max(state.promise.term).max(own_term) {
+            return;
+        }
+        self.end_lead(state, None, now);
+        state.promise = promise;
+        // A node that hangs is of no use to its leader, who has to know.
+        if nanos(now) < self.turn_stalls_at.load(SeqCst) {
+            let (is_blank, wall_millis) = (state.is_blank, self.env.wall_millis());
+            self.send(leader, Pulse::Support { term, sent, is_blank, wall_millis });
+        }
+    }
+
+    fn send(&self, to: NodeId, pulse: Pulse) {
+        if let Some(transport) = &self.transport {
+            transport.pulse(to, pulse);
+        }
+    }
+
+    fn publish(&self, state: &State, now: Duration) {
+        let seat = match (state.lead.as_ref().map(Lead::lease), state.promise) {
+            (Some(lease), _) => lease.map_or(Seat::Vacant, |lease: &Arc<Lease>| Seat::Here(lease.clone())),
+            (None, Promise { to: Some(node), serves: Some(term), until, .. }) if now < until => {
+                Seat::At(node, term)
+            }
+            _ => Seat::Vacant,
+        };
+        self.seat.send_if_modified(|known| std::mem::replace(known, seat.clone()).term() != seat.term());
+    }
+}

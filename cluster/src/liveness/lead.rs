@@ -1,0 +1,178 @@
+//! The leader's side of the promises: it beats, counts the answers, and leaves when a majority stays silent.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+use super::{Liveness, Promise, State};
+use crate::driver::PlantedBug;
+use crate::lease::nanos;
+use crate::limits::{BEAT_EVERY, LAPSE, PROMISE_COUNTED, TURN_STALL};
+use crate::transport::Pulse;
+use crate::{Lease, NodeId};
+
+/// The voters of the meta group: two sets while they change, each of which needs its majority.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Quorum(pub(crate) [Vec<NodeId>; 2]);
+
+/// This node leads the meta group.
+pub(super) struct Lead {
+    term: u64,
+    quorum: Quorum,
+    /// By node: when the newest beat that it has answered was sent.
+    answered: BTreeMap<NodeId, Duration>,
+    /// `None` before the node serves, and while it hands over.
+    lease: Option<Arc<Lease>>,
+    beat_at: Duration,
+    /// From when on silence counts against it: its election, or the end of a stall of its own.
+    listens_since: Duration,
+    elected_at: Duration,
+}
+
+impl Lead {
+    pub(super) fn term(&self) -> u64 {
+        self.term
+    }
+
+    pub(super) fn lease(&self) -> Option<&Arc<Lease>> {
+        self.lease.as_ref()
+    }
+
+    pub(super) fn supported(&mut self, by: NodeId, term: u64, sent: Duration) {
+        if term == self.term {
+            let newest = self.answered.entry(by).or_default();
+            *newest = sent.max(*newest);
+        }
+    }
+
+    /// Until when a majority will vote for nobody else.
+    fn supported_until(&self, own: NodeId) -> Duration {
+        let of = |node: &NodeId| match self.answered.get(node) {
+            _ if *node == own => Duration::MAX,
+            Some(sent) => sent.saturating_add(PROMISE_COUNTED),
+            None => Duration::ZERO,
+        };
+        let majority = |voters: &Vec<NodeId>| {
+            let mut ends: Vec<Duration> = voters.iter().map(of).collect();
+            ends.sort_unstable_by(|a, b| b.cmp(a));
+            ends.get(voters.len() / 2).copied()
+        };
+        self.quorum.0.iter().filter_map(majority).min().unwrap_or(Duration::ZERO)
+    }
+}
+
+impl Liveness {
+    /// This node has won the meta group in `term`. A lone node that wins it again keeps its lease.
+    pub(crate) fn lead(&self, term: u64, quorum: Quorum) {
+        let (mut state, now) = (self.state.lock(), self.env.mono());
+        let lease = state.lead.take().and_then(|lead| lead.lease);
+        let answered = BTreeMap::new();
+        state.least_term = state.least_term.max(term);
+        state.lead =
+            Some(Lead { term, quorum, answered, lease, beat_at: now, listens_since: now, elected_at: now });
+        self.beat(&mut state, now);
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.state.lock().lead.is_some()
+    }
+
+    pub(crate) fn set_quorum(&self, quorum: Quorum) {
+        let mut state = self.state.lock();
+        if let Some(lead) = &mut state.lead {
+            lead.quorum = quorum;
+        }
+        self.renew(&state);
+    }
+
+    /// Begins a lease, or with `None` ends the one there is; the other nodes hear of it at once.
+    pub(crate) fn serve(&self, lease: Option<Arc<Lease>>) {
+        let (mut state, now) = (self.state.lock(), self.env.mono());
+        let ended = match &mut state.lead {
+            Some(lead) => {
+                lead.beat_at = now;
+                std::mem::replace(&mut lead.lease, lease)
+            }
+            None => lease,
+        };
+        ended.inspect(|lease| lease.end());
+        self.renew(&state);
+        self.beat(&mut state, now);
+        self.publish(&state, now);
+    }
+
+    /// Ends the lead, and gives the promises back.
+    pub(crate) fn release(&self, successor: Option<NodeId>) {
+        let (mut state, now) = (self.state.lock(), self.env.mono());
+        self.end_lead(&mut state, successor, now);
+        self.publish(&state, now);
+    }
+
+    /// In this order: nobody is free to vote before the lease is over.
+    pub(super) fn end_lead(&self, state: &mut State, successor: Option<NodeId>, now: Duration) {
+        let Some(Lead { term, lease, .. }) = state.lead.take() else { return };
+        lease.inspect(|lease| lease.end());
+        let until = state.promise.until.max(now);
+        state.promise = Promise { to: Some(self.node), until, term, serves: None, successor };
+        state.peers.iter().for_each(|peer| self.send(*peer, Pulse::Release { term, successor }));
+    }
+
+    pub(super) fn renew(&self, state: &State) {
+        if let Some(lead @ Lead { lease: Some(lease), .. }) = &state.lead {
+            let endless = self.planted == Some(PlantedBug::LeaseNeverLapses);
+            lease.hold_until(if endless { Duration::MAX } else { lead.supported_until(self.node) });
+        }
+    }
+
+    pub(super) fn beat(&self, state: &mut State, now: Duration) {
+        let Some(lead) = &mut state.lead else { return };
+        let supported = lead.supported_until(self.node);
+        let stalls_at = self.disk_stalls_at.load(SeqCst).min(self.turn_stalls_at.load(SeqCst));
+        let is_stalled = supported != Duration::MAX && stalls_at <= nanos(now);
+        if is_stalled {
+            // The disks of all may hang together. Then nobody takes over, and the sessions may as well stay.
+            lead.listens_since = now.min(supported.max(lead.elected_at) + TURN_STALL);
+        }
+        if supported.max(lead.listens_since).saturating_add(LAPSE) < now {
+            let why = if is_stalled { "its disk does not answer" } else { "a majority does not answer" };
+            tracing::warn!(term = lead.term, "this node gives up the lead: {why}");
+            return self.end_lead(state, None, now);
+        }
+        if is_stalled || now < lead.beat_at {
+            return;
+        }
+        lead.beat_at = now + BEAT_EVERY;
+        let serves = lead.lease.as_ref().map(|lease| lease.term());
+        let beat = Pulse::Beat { term: lead.term, sent: now, serves, wall_millis: self.env.wall_millis() };
+        state.peers.iter().for_each(|peer| self.send(*peer, beat));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lease_needs_the_majority_of_both_sets_of_voters() {
+        let at = Duration::from_secs;
+        let nodes = |ids: &[u64]| ids.iter().map(|id| NodeId(*id)).collect::<Vec<_>>();
+        let until = |new: &[u64], old: &[u64]| {
+            let lead = Lead {
+                term: 3,
+                quorum: Quorum([nodes(new), nodes(old)]),
+                answered: [(NodeId(2), at(9)), (NodeId(3), at(5))].into(),
+                lease: None,
+                beat_at: at(0),
+                listens_since: at(0),
+                elected_at: at(0),
+            };
+            lead.supported_until(NodeId(1))
+        };
+        assert_eq!(until(&[1], &[]), Duration::MAX);
+        assert_eq!(until(&[1, 2, 3], &[]), at(9) + PROMISE_COUNTED);
+        assert_eq!(until(&[1, 2, 3, 4, 5], &[]), at(5) + PROMISE_COUNTED);
+        assert_eq!(until(&[1, 2, 3], &[1, 3, 4]), at(5) + PROMISE_COUNTED);
+        assert_eq!(until(&[1, 4, 5], &[1]), Duration::ZERO);
+    }
+}

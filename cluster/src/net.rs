@@ -1,0 +1,211 @@
+//! The network between nodes: framed TCP, with mutual TLS unless the cluster is insecure.
+//!
+//! - A node finds its cluster (`join`) and keeps who it is in its data directory (`identity`, `tls`).
+//! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in.
+//! - Towards each other node there is one for pulses and one for frames (`peers`, in the bytes of `wire`), so that a promise
+//!   never waits behind data; a snapshot has one of its own (`transfer`), and so has each client that is handed on.
+//! - A `request` is one question of a node or an operator; the leader answers it (`admin`). `upkeep` is what every node does
+//!   by itself.
+//!
+//! Two threads: `pulse` has the pulses and their timer and nothing else, `rpc` has all the rest.
+
+mod admin;
+mod identity;
+mod join;
+mod link;
+mod peers;
+mod port;
+mod request;
+mod tls;
+mod transfer;
+mod upkeep;
+mod wire;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock, Weak};
+
+use parking_lot::Mutex;
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::{oneshot, watch};
+
+use crate::members::Profile;
+use crate::snapshot::Inbox;
+use crate::{Env, Node, NodeId};
+pub use identity::{ClusterId, Identity, Security};
+pub use join::{Entrance, enter};
+pub use link::{Link, Refusal};
+pub use request::{Operator, Status};
+
+/// Why something did not happen between two nodes.
+#[derive(Debug, thiserror::Error)]
+pub enum NetError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Node(#[from] crate::Error),
+}
+
+/// What the layer above does with connections that are for it. Called on a thread of the network: it must not wait.
+pub trait Host: Send + Sync + 'static {
+    /// Another node hands a client on.
+    fn client(&self, link: Link);
+    /// The leader has statements to run here.
+    fn query(&self, link: Link);
+    /// The stored forms that the cluster's data has, if this node leads: a member must know them.
+    fn needs(&self) -> Vec<String>;
+}
+
+/// What has gone over the network since the node started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct NetMetrics {
+    pub sent_bytes: u64,
+    pub dropped_frames: u64,
+}
+
+/// One node's end of the network. It carries nothing before [`Net::serve`].
+pub struct Net {
+    identity: Identity,
+    profile: Profile,
+    /// Where to ask when no member is known.
+    hints: Vec<String>,
+    inbox: Inbox,
+    env: Arc<dyn Env>,
+    own: Weak<Net>,
+    node: OnceLock<Weak<Node>>,
+    host: OnceLock<Box<dyn Host>>,
+    peers: peers::Peers,
+    /// Where nodes have said they are: newer than their records.
+    addresses: Mutex<BTreeMap<NodeId, String>>,
+    /// Held over a change of the members; and over a snapshot, from its first byte until it is installed.
+    changing: tokio::sync::Mutex<()>,
+    importing: tokio::sync::Mutex<()>,
+    expelled: watch::Sender<Option<Refusal>>,
+    sent_bytes: AtomicU64,
+    dropped_frames: AtomicU64,
+    pulse: Handle,
+    rpc: Handle,
+    /// The threads end when these go.
+    stops: Mutex<Vec<oneshot::Sender<()>>>,
+}
+
+impl Net {
+    pub fn new(identity: Identity, entrance: &Entrance, inbox: Inbox) -> std::io::Result<Arc<Net>> {
+        let ((pulse, first), (rpc, second)) = (thread("pulse")?, thread("rpc")?);
+        Ok(Arc::new_cyclic(|own| Net {
+            identity,
+            profile: entrance.profile.clone(),
+            hints: entrance.join.clone(),
+            inbox,
+            env: entrance.env.clone(),
+            own: own.clone(),
+            node: OnceLock::new(),
+            host: OnceLock::new(),
+            peers: peers::Peers::default(),
+            addresses: Mutex::default(),
+            changing: Default::default(),
+            importing: Default::default(),
+            expelled: watch::Sender::new(None),
+            sent_bytes: AtomicU64::new(0),
+            dropped_frames: AtomicU64::new(0),
+            pulse,
+            rpc,
+            stops: Mutex::new(vec![first, second]),
+        }))
+    }
+
+    /// Connects the node, which was started with this as its transport, to the others. Once.
+    pub fn serve(self: &Arc<Net>, node: &Arc<Node>, port: std::net::TcpListener, host: Box<dyn Host>) {
+        self.node.get_or_init(|| Arc::downgrade(node));
+        self.host.get_or_init(|| host);
+        self.pulse.spawn(upkeep::tick(self.clone()));
+        self.rpc.spawn(port::accept(self.clone(), port));
+        self.rpc.spawn(upkeep::run(self.clone()));
+    }
+
+    /// Ends the threads, and with them the port and the connections to other nodes.
+    pub fn stop(&self) {
+        self.stops.lock().clear();
+    }
+
+    pub fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    pub fn address(&self) -> &str {
+        &self.profile.address
+    }
+
+    /// A connection for one client to the node that leads, on the caller's runtime.
+    pub async fn client_link(&self, leader: NodeId) -> Result<Link, NetError> {
+        self.dial(leader, link::Purpose::Client).await
+    }
+
+    /// A connection for statements to a follower, on the caller's runtime.
+    pub async fn query_link(&self, follower: NodeId) -> Result<Link, NetError> {
+        self.dial(follower, link::Purpose::Query).await
+    }
+
+    /// Waits until the cluster has said that it will never have this node with this directory.
+    pub async fn expelled(&self) -> Refusal {
+        let mut told = self.expelled.subscribe();
+        let told = told.wait_for(Option::is_some).await.ok().and_then(|refusal| refusal.clone());
+        told.expect("the sender is part of this")
+    }
+
+    pub fn metrics(&self) -> NetMetrics {
+        NetMetrics {
+            sent_bytes: self.sent_bytes.load(Relaxed),
+            dropped_frames: self.dropped_frames.load(Relaxed),
+        }
+    }
+
+    fn node(&self) -> Result<Arc<Node>, NetError> {
+        Ok(self.node.get().and_then(Weak::upgrade).ok_or(crate::Error::NotReady)?)
+    }
+
+    async fn dial(&self, to: NodeId, purpose: link::Purpose) -> Result<Link, NetError> {
+        let told = self.addresses.lock().get(&to).cloned();
+        let address = told.or(self.node()?.members().get(to).map(|member| member.profile.address));
+        self.dial_at(&address.ok_or(crate::Error::NotReady)?, Some(to), purpose).await
+    }
+
+    async fn dial_at(
+        &self,
+        address: &str,
+        to: Option<NodeId>,
+        purpose: link::Purpose,
+    ) -> Result<Link, NetError> {
+        let dialed = link::dial(
+            address,
+            link::Dialer::Node { identity: &self.identity, address: self.address(), to },
+            purpose,
+        )
+        .await;
+        if let Err(NetError::Refused(refusal)) = &dialed {
+            self.heed(refusal);
+        }
+        dialed
+    }
+
+    /// Only members can say what counts here: these refusals come over authenticated connections.
+    fn heed(&self, refusal: &Refusal) {
+        if matches!(refusal, Refusal::Removed { .. } | Refusal::Stale { .. } | Refusal::TooOld { .. }) {
+            self.expelled.send_replace(Some(refusal.clone()));
+        }
+    }
+}
+
+/// A runtime on a thread of its own, until the sender is dropped.
+fn thread(name: &str) -> std::io::Result<(Handle, oneshot::Sender<()>)> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let (handle, (stop, stopped)) = (runtime.handle().clone(), oneshot::channel());
+    std::thread::Builder::new().name(name.into()).spawn(move || {
+        // It is never sent, only dropped.
+        let _ = runtime.block_on(stopped);
+        runtime.shutdown_background();
+    })?;
+    Ok((handle, stop))
+}

@@ -1,0 +1,192 @@
+//! The answers to requests. Members change on the leader alone, one change at a time.
+
+use std::time::Duration;
+
+use storage::engine::WriteBatch;
+
+use super::link::{self, Caller, HANDSHAKE_LIMIT, Link, Preamble, Purpose, within};
+use super::request::{self, Reply, Request, Status};
+use super::{Net, NetError, Refusal, wire};
+use crate::keys::META;
+use crate::limits::MAX_MEMBERS;
+use crate::members::{Member, MemberState, Profile, Start};
+use crate::{Leader, Node, NodeId, Seat};
+
+/// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
+pub(super) const MOST_CLOCK_OFFSET: Duration = Duration::from_secs(60);
+/// Voters that a cluster which has had them keeps at least.
+const LEAST_VOTERS: usize = 3;
+
+fn later(why: impl ToString) -> Refusal {
+    Refusal::Later(why.to_string())
+}
+
+impl From<NetError> for Refusal {
+    fn from(error: NetError) -> Refusal {
+        match error {
+            NetError::Refused(refusal) => refusal,
+            other => later(other),
+        }
+    }
+}
+
+impl Net {
+    pub(super) async fn answer(&self, mut link: Link, caller: &Caller) -> Result<(), NetError> {
+        let request = within(HANDSHAKE_LIMIT, wire::read_json(&mut link)).await?;
+        let reply = match (&request, caller) {
+            (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
+                self.decide(request).await
+            }
+            (Request::Announce { .. }, _) => Err(Refusal::WrongNode),
+            // It has been passed on once.
+            (_, Caller::Node { .. }) => self.decide(request).await,
+            (_, Caller::Guest { .. }) => self.pass_on(request).await,
+        };
+        Ok(wire::write_json(&mut link, &reply).await?)
+    }
+
+    /// To the leader, wherever that is.
+    pub(super) async fn pass_on(&self, request: Request) -> Result<Reply, Refusal> {
+        let seat = self.node()?.seat().borrow().clone();
+        let Seat::At(leader, _) = seat else { return self.decide(request).await };
+        let link = self.dial(leader, Purpose::Request).await.map_err(later)?;
+        Ok(request::ask(link, &request).await?)
+    }
+
+    async fn decide(&self, request: Request) -> Result<Reply, Refusal> {
+        let node = self.node()?;
+        let leader = node.leader().ok_or_else(|| later("the cluster has no leader"));
+        match request {
+            Request::Status => Ok(Reply::Status(self.status_of(&node))),
+            Request::Join { profile, wall_millis } => self.join(&leader?, profile, wall_millis).await,
+            Request::Announce { node, profile, start } => self.announce(&leader?, node, profile, start).await,
+            Request::SetState { node, state } => self.set_state(&leader?, node, state).await,
+        }
+    }
+
+    async fn join(&self, leader: &Leader, profile: Profile, wall_millis: u64) -> Result<Reply, Refusal> {
+        let offset = Duration::from_millis(wall_millis.abs_diff(self.env.wall_millis()));
+        if offset > MOST_CLOCK_OFFSET {
+            return Err(Refusal::Never(format!(
+                "this node's clock is {} s off the leader's",
+                offset.as_secs()
+            )));
+        }
+        self.check_knows(&profile)?;
+        self.call_back(&profile.address).await?;
+        let _only_one = self.changing.lock().await;
+        let members = leader.members().all();
+        let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
+        // Whoever had this address has lost its directory, or the answer to its joining.
+        let mut changed = leader.members().present();
+        if changed.len() >= MAX_MEMBERS {
+            return Err(Refusal::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
+        }
+        changed.retain(|member| member.profile.address == profile.address && member.id != leader.id());
+        changed.iter_mut().for_each(|member| member.state = MemberState::Decommissioning);
+        let credentials =
+            self.identity.record.credentials.as_ref().map(|own| own.issue(self.identity.cluster(), id));
+        let credentials = credentials.transpose().map_err(later)?;
+        tracing::info!(node = id.0, address = ?profile.address, replaces = changed.first().map(|old| old.id.0), "a node joins");
+        changed.push(Member { profile, ..Member::new(id) });
+        store(leader, &changed).await?;
+        Ok(Reply::Joined { cluster: self.identity.cluster(), node: id, credentials })
+    }
+
+    /// At the address of a node that joins there must be one that is in no cluster yet.
+    async fn call_back(&self, address: &str) -> Result<(), Refusal> {
+        let there = within(HANDSHAKE_LIMIT, async {
+            Preamble::of(&self.identity).exchange(&mut link::connect(address).await?).await
+        });
+        let why = match there.await {
+            Ok(None) => return Ok(()),
+            Ok(Some(_)) => "another member answers there".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        Err(later(format!("the leader cannot reach this node at {address:?} (--advertise-addr): {why}")))
+    }
+
+    fn check_knows(&self, profile: &Profile) -> Result<(), Refusal> {
+        let needs = self.host.get().map(|host| host.needs()).unwrap_or_default();
+        match needs.into_iter().find(|name| !profile.knows.contains(name)) {
+            Some(lacks) => Err(Refusal::TooOld { lacks, version: profile.version.clone() }),
+            None => Ok(()),
+        }
+    }
+
+    async fn announce(
+        &self,
+        leader: &Leader,
+        node: NodeId,
+        profile: Profile,
+        start: Start,
+    ) -> Result<Reply, Refusal> {
+        self.check_knows(&profile)?;
+        let _only_one = self.changing.lock().await;
+        self.check_member(node, start)?;
+        let known = leader.members().get(node).ok_or(Refusal::Removed { node })?;
+        let is_back = known.state == MemberState::Draining && known.start != start;
+        let state = if is_back { MemberState::Active } else { known.state };
+        store(leader, &[Member { id: node, state, profile, start }]).await
+    }
+
+    async fn set_state(&self, leader: &Leader, node: NodeId, state: MemberState) -> Result<Reply, Refusal> {
+        let _only_one = self.changing.lock().await;
+        let never = |why: &str| Err(Refusal::Never(format!("node {} {why}", node.0)));
+        let Some(member) = leader.members().get(node) else {
+            return never("is not a member of this cluster");
+        };
+        let mut others = leader.members().present();
+        others.retain(|other| other.id != node && other.state.stays());
+        let voters = leader.ranges().get(META).map(|meta| meta.voters()).unwrap_or_default();
+        let could_lead = |other: &Member| other.state == MemberState::Active && voters.contains(&other.id);
+        match (member.state, state) {
+            (MemberState::Removed, MemberState::Decommissioning) => Ok(Reply::Done),
+            (MemberState::Removed, _) => never("has been removed, which is for ever"),
+            (_, MemberState::Removed) => never("leaves by being decommissioned"),
+            (MemberState::Decommissioning, MemberState::Draining) => never("is being decommissioned"),
+            (_, MemberState::Draining) if !others.iter().any(could_lead) => {
+                never("is the last voter that is active")
+            }
+            (_, MemberState::Decommissioning) if voters.contains(&node) && others.len() < LEAST_VOTERS => {
+                never(&format!(
+                    "votes, and fewer than {LEAST_VOTERS} nodes would be left: start another one first"
+                ))
+            }
+            _ => {
+                tracing::info!(node = node.0, state = state.name(), "an operator sets the state of a node");
+                store(leader, &[Member { state, ..member }]).await
+            }
+        }
+    }
+
+    /// The last step of decommissioning: for nodes that have left all ranges.
+    pub(super) async fn remove_decommissioned(&self, leader: &Leader) -> Result<(), Refusal> {
+        let _only_one = self.changing.lock().await;
+        for member in leader.members().present().into_iter().filter(|member| !member.state.stays()) {
+            if leader.ranges().all().values().all(|range| !range.has_replica(member.id)) {
+                tracing::info!(node = member.id.0, "a node is removed");
+                store(leader, &[Member { state: MemberState::Removed, ..member }]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// As this node sees it.
+    fn status_of(&self, node: &Node) -> Status {
+        let (term, ranges) = (node.seat().borrow().term().map(|term| term.0), node.ranges().all().len());
+        Status {
+            cluster: self.identity.cluster(),
+            leader: node.leader_id(),
+            term,
+            ranges,
+            nodes: node.status(),
+        }
+    }
+}
+
+async fn store(leader: &Leader, members: &[Member]) -> Result<Reply, Refusal> {
+    let mut batch = WriteBatch::new();
+    members.iter().for_each(|member| member.put(&mut batch));
+    leader.propose(META, batch).await.map(|_| Reply::Done).map_err(later)
+}

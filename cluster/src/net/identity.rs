@@ -1,0 +1,157 @@
+//! Who a node is, kept in its data directory from its joining on.
+//!
+//! | file | content |
+//! |---|---|
+//! | `NODE` | JSON: cluster, id, address, last start, and in a secure cluster the certificates and their keys |
+//! | `join-token` | in a secure cluster: what guests have to know |
+
+use std::fmt;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use storage::vfs::{RealVfs, Vfs as _, read_file, replace_file};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use super::tls::Credentials;
+use crate::NodeId;
+use crate::members::Start;
+
+const NODE: &str = "NODE";
+const TOKEN: &str = "join-token";
+
+/// Drawn by the founder; never zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterId(pub(super) u64);
+
+impl fmt::Display for ClusterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// How nodes and operators prove who they are. The same on all nodes of a cluster, for its life.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Security {
+    Insecure,
+    /// The join token, if one was given.
+    Token(Option<String>),
+}
+
+impl fmt::Debug for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Security::Insecure { "Insecure" } else { "Token" })
+    }
+}
+
+/// The file `NODE`.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) cluster: ClusterId,
+    pub(super) id: NodeId,
+    pub(super) address: String,
+    pub(super) start: Start,
+    /// The cluster has `start` on record. Until then every start is that one, so that an old copy never catches up.
+    pub(super) is_announced: bool,
+    pub(super) credentials: Option<Credentials>,
+}
+
+/// A member of a cluster, ready to prove it.
+pub struct Identity {
+    dir: PathBuf,
+    pub(super) record: Record,
+    pub(super) secrets: Option<Secrets>,
+}
+
+pub(super) struct Secrets {
+    pub(super) token: String,
+    pub(super) connector: TlsConnector,
+    pub(super) acceptor: TlsAcceptor,
+}
+
+impl Record {
+    /// `None`: the directory has never been in a cluster.
+    pub(super) fn read(dir: &Path) -> io::Result<Option<Record>> {
+        let damaged = |error| io::Error::other(format!("{} is damaged: {error}", dir.join(NODE).display()));
+        read(dir, NODE)?.map(|bytes| serde_json::from_slice(&bytes).map_err(damaged)).transpose()
+    }
+
+    fn write(&self, dir: &Path) -> io::Result<()> {
+        replace_file(&RealVfs, &dir.join(NODE), &serde_json::to_vec_pretty(self)?).map_err(io::Error::other)
+    }
+
+    /// How the node's guests prove themselves; `given` takes the place of the token that is kept.
+    pub(super) fn security(&self, dir: &Path, given: Option<String>) -> io::Result<Security> {
+        if self.credentials.is_none() {
+            return Ok(Security::Insecure);
+        }
+        let kept = read(dir, TOKEN)?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
+        Ok(Security::Token(given.or(kept)))
+    }
+}
+
+impl Identity {
+    /// Which node a data directory is; `None`: it has never been in a cluster.
+    pub fn of_directory(dir: &Path) -> io::Result<Option<NodeId>> {
+        Ok(Record::read(dir)?.map(|record| record.id))
+    }
+
+    /// A new start of a member, durably.
+    pub(super) fn begin(
+        dir: &Path,
+        mut record: Record,
+        address: &str,
+        security: &Security,
+    ) -> io::Result<Identity> {
+        let secrets = match (&record.credentials, security) {
+            (None, Security::Insecure) => None,
+            (Some(credentials), Security::Token(given)) => {
+                let Security::Token(Some(token)) = record.security(dir, given.clone())? else {
+                    return Err(io::Error::other(format!(
+                        "{} is missing: give --join-token",
+                        dir.join(TOKEN).display()
+                    )));
+                };
+                replace_file(&RealVfs, &dir.join(TOKEN), format!("{token}\n").as_bytes())
+                    .map_err(io::Error::other)?;
+                let (connector, acceptor) = credentials.ends().map_err(io::Error::other)?;
+                Some(Secrets { token, connector, acceptor })
+            }
+            (None, _) => {
+                return Err(io::Error::other("this node's cluster was founded with --insecure, and stays so"));
+            }
+            (Some(_), _) => {
+                return Err(io::Error::other("this node's cluster is secure: it cannot run with --insecure"));
+            }
+        };
+        if std::mem::take(&mut record.is_announced) {
+            record.start = Start { count: record.start.count + 1, nonce: rand::random() };
+        }
+        address.clone_into(&mut record.address);
+        record.write(dir)?;
+        Ok(Identity { dir: dir.to_owned(), record, secrets })
+    }
+
+    pub fn cluster(&self) -> ClusterId {
+        self.record.cluster
+    }
+
+    pub fn id(&self) -> NodeId {
+        self.record.id
+    }
+
+    /// Whether the cluster has known this node at an earlier start: its directory has had a log since.
+    pub fn has_run_before(&self) -> bool {
+        self.record.start.count > 1
+    }
+
+    pub(super) fn announced(&self) -> io::Result<()> {
+        Record { is_announced: true, ..self.record.clone() }.write(&self.dir)
+    }
+}
+
+fn read(dir: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
+    let path = dir.join(name);
+    let is_there = RealVfs.exists(&path).map_err(io::Error::other)?;
+    is_there.then(|| read_file(&RealVfs, &path).map_err(io::Error::other)).transpose()
+}

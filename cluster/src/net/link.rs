@@ -1,0 +1,280 @@
+//! One connection to a node's rpc port, and how it begins.
+//!
+//! 1. Both ends send a preamble: `PHANTOM` · protocol u8 · secure u8 · cluster id u64 BE, zero for who is in none. It
+//!    proves nothing, and only serves to tell in plain words why two do not fit.
+//! 2. In a secure cluster, TLS (`tls`).
+//! 3. The one who has dialed sends a `Hello`; the other answers a `Welcome`.
+
+use std::io;
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsStream;
+
+use super::tls::{self, Prover};
+use super::{ClusterId, Identity, NetError, Security, wire};
+use crate::NodeId;
+use crate::members::Start;
+
+const MAGIC: &[u8; 7] = b"PHANTOM";
+/// Rises when nodes of two versions can no longer understand each other.
+const PROTOCOL: u8 = 1;
+/// Until TCP has connected: a packet that is lost is not waited for, since another attempt follows.
+const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+/// For all three steps.
+pub(super) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(5);
+/// The operating system closes a connection whose other end has been silent for five probes of a second.
+const KEEPALIVE: [(libc::c_int, libc::c_int); 3] =
+    [(libc::TCP_KEEPIDLE, 1), (libc::TCP_KEEPINTVL, 1), (libc::TCP_KEEPCNT, 5)];
+
+/// What a connection is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Purpose {
+    Pulses,
+    Frames,
+    Snapshot,
+    /// The only one that guests may have.
+    Request,
+    Client,
+    Query,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Hello {
+    pub(super) version: String,
+    pub(super) purpose: Purpose,
+    pub(super) caller: Caller,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum Caller {
+    Node { id: NodeId, address: String, start: Start, to: Option<NodeId> },
+    Guest { proof: Vec<u8> },
+}
+
+/// With the host's proof of the token, for a guest.
+pub(super) type Welcome = Result<Vec<u8>, Refusal>;
+
+/// What the other end says, or what this one makes of it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Refusal {
+    #[error("it is not the rpc port of a PhantomDB node")]
+    NoNode,
+    #[error("it speaks version {0} of the protocol between nodes, this program version {PROTOCOL}")]
+    Protocol(u8),
+    #[error("one of the two runs with --insecure and the other does not")]
+    Security,
+    #[error("it belongs to cluster {0}, which is another one")]
+    Cluster(ClusterId),
+    #[error("it is in no cluster yet")]
+    Unjoined,
+    #[error(
+        "the join token is wrong or missing (--join-token; the file join-token in a member's data directory)"
+    )]
+    Token,
+    #[error("the certificate or the node at this address is not the one expected")]
+    WrongNode,
+    #[error("node {} has been removed from its cluster; to join again it needs an empty data directory", node.0)]
+    Removed { node: NodeId },
+    #[error("this data directory is an older copy of node {}'s; to join again it needs an empty one", node.0)]
+    Stale { node: NodeId },
+    #[error("the cluster's data has {lacks}, which PhantomDB {version} does not know")]
+    TooOld { lacks: String, version: String },
+    /// May pass.
+    #[error("{0}")]
+    Later(String),
+    #[error("{0}")]
+    Never(String),
+}
+
+/// Who dials.
+#[derive(Clone, Copy)]
+pub(super) enum Dialer<'d> {
+    Node { identity: &'d Identity, address: &'d str, to: Option<NodeId> },
+    Guest(&'d Security),
+}
+
+/// What one end says of itself first.
+#[derive(Clone, Copy)]
+pub(super) struct Preamble {
+    pub(super) is_secure: bool,
+    pub(super) cluster: Option<ClusterId>,
+}
+
+impl Preamble {
+    pub(super) fn of(identity: &Identity) -> Preamble {
+        Preamble { is_secure: identity.secrets.is_some(), cluster: Some(identity.cluster()) }
+    }
+
+    /// Step 1; answers the other end's cluster.
+    pub(super) async fn exchange(self, socket: &mut TcpStream) -> Result<Option<ClusterId>, NetError> {
+        socket.set_nodelay(true)?;
+        set(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1)?;
+        KEEPALIVE
+            .into_iter()
+            .try_for_each(|(option, value)| set(socket, libc::IPPROTO_TCP, option, value))?;
+        let cluster = self.cluster.map_or(0, |id| id.0).to_be_bytes();
+        socket.write_all(&[&MAGIC[..], &[PROTOCOL, u8::from(self.is_secure)], &cluster].concat()).await?;
+        let mut head = [0; 9];
+        if socket.read_exact(&mut head).await.is_err() || !head.starts_with(MAGIC) {
+            return Err(Refusal::NoNode.into());
+        }
+        let theirs = Some(ClusterId(socket.read_u64().await?)).filter(|id| id.0 != 0);
+        match (head, self.cluster.zip(theirs)) {
+            ([.., protocol, _], _) if protocol != PROTOCOL => Err(Refusal::Protocol(protocol).into()),
+            (_, Some((own, other))) if own != other => Err(Refusal::Cluster(other).into()),
+            ([.., secure], _) if secure != u8::from(self.is_secure) => Err(Refusal::Security.into()),
+            _ => Ok(theirs),
+        }
+    }
+}
+
+/// See the module.
+pub enum Link {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+pub(super) async fn within<T, E: From<io::Error>>(
+    limit: Duration,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {limit:?}"));
+    tokio::time::timeout(limit, work).await.unwrap_or_else(|_| Err(late().into()))
+}
+
+pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+    let mut last = io::Error::other("the name has no address");
+    for found in within(HANDSHAKE_LIMIT, tokio::net::lookup_host(address)).await? {
+        match within(CONNECT_LIMIT, TcpStream::connect(found)).await {
+            Ok(socket) => return Ok(socket),
+            Err(error) => last = error,
+        }
+    }
+    Err(last)
+}
+
+pub(super) async fn dial(address: &str, dialer: Dialer<'_>, purpose: Purpose) -> Result<Link, NetError> {
+    let mut socket = connect(address).await?;
+    within(HANDSHAKE_LIMIT, async {
+        let own = match dialer {
+            Dialer::Node { identity, .. } => Preamble::of(identity),
+            Dialer::Guest(security) => Preamble { is_secure: *security != Security::Insecure, cluster: None },
+        };
+        own.exchange(&mut socket).await?.ok_or(Refusal::Unjoined)?;
+        let connector = match dialer {
+            Dialer::Node { identity, .. } => {
+                identity.secrets.as_ref().map(|secrets| secrets.connector.clone())
+            }
+            Dialer::Guest(_) => own.is_secure.then(tls::guest_end).transpose()?,
+        };
+        let mut link = match connector {
+            Some(connector) => Link::Tls(Box::new(connector.connect(tls::any_node(), socket).await?.into())),
+            None => Link::Plain(socket),
+        };
+        link.greet(dialer, purpose).await?;
+        Ok(link)
+    })
+    .await
+}
+
+impl Link {
+    /// Step 3, of the one who has dialed.
+    async fn greet(&mut self, dialer: Dialer<'_>, purpose: Purpose) -> Result<(), NetError> {
+        let caller = match (dialer, &*self) {
+            (Dialer::Node { to: Some(to), .. }, Link::Tls(stream)) if !tls::is_node(stream, to) => {
+                return Err(Refusal::WrongNode.into());
+            }
+            (Dialer::Node { identity, address, to }, _) => Caller::Node {
+                id: identity.id(),
+                address: address.to_owned(),
+                start: identity.record.start,
+                to,
+            },
+            (Dialer::Guest(Security::Token(token)), Link::Tls(stream)) => Caller::Guest {
+                proof: tls::prove(stream, token.as_ref().ok_or(Refusal::Token)?, Prover::Guest)?,
+            },
+            (Dialer::Guest(_), _) => Caller::Guest { proof: vec![] },
+        };
+        wire::write_json(self, &Hello { version: env!("CARGO_PKG_VERSION").to_owned(), purpose, caller })
+            .await?;
+        let proof = wire::read_json::<Welcome>(self).await??;
+        match (dialer, &*self) {
+            (Dialer::Guest(Security::Token(Some(token))), Link::Tls(stream))
+                if !tls::is_proof(stream, token, Prover::Host, &proof) =>
+            {
+                Err(Refusal::Token.into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub fn tcp(&self) -> &TcpStream {
+        match self {
+            Link::Plain(socket) => socket,
+            Link::Tls(stream) => stream.get_ref().0,
+        }
+    }
+
+    /// From now on the runtime that this is called on watches the socket.
+    pub fn move_here(&mut self) -> io::Result<()> {
+        let here = TcpStream::from_std(self.tcp().as_fd().try_clone_to_owned()?.into())?;
+        match self {
+            Link::Plain(socket) => *socket = here,
+            Link::Tls(stream) => *stream.get_mut().0 = here,
+        }
+        Ok(())
+    }
+
+    /// Closes the connection when what was sent stays unacknowledged for so long: TCP would wait for minutes, and longer
+    /// and longer between its attempts.
+    pub(super) fn give_up_after(&self, silence: Duration) -> io::Result<()> {
+        let millis = libc::c_int::try_from(silence.as_millis()).unwrap_or(libc::c_int::MAX);
+        set(self.tcp(), libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, millis)
+    }
+}
+
+fn set(socket: &TcpStream, level: libc::c_int, option: libc::c_int, value: libc::c_int) -> io::Result<()> {
+    let size = size_of::<libc::c_int>() as libc::socklen_t;
+    // SAFETY: the kernel reads one integer.
+    let done =
+        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const value).cast(), size) };
+    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+impl AsyncRead for Link {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Link::Plain(socket) => Pin::new(socket).poll_read(cx, buf),
+            Link::Tls(stream) => Pin::new(stream).poll_read(cx, buf),
+        }
+    }
+}
+
+impl AsyncWrite for Link {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Link::Plain(socket) => Pin::new(socket).poll_write(cx, buf),
+            Link::Tls(stream) => Pin::new(stream).poll_write(cx, buf),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Link::Plain(socket) => Pin::new(socket).poll_flush(cx),
+            Link::Tls(stream) => Pin::new(stream).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Link::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
+            Link::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! What goes to other nodes: for each a queue of pulses and one of frames, each with a task that keeps a connection open
+//! while there is something to send. What cannot be sent is dropped.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::sync::mpsc;
+
+use super::link::{Link, Purpose};
+use super::{Net, NetError, transfer, wire};
+use crate::NodeId;
+use crate::limits::MAX_FRAME_QUEUE_BYTES;
+use crate::snapshot::Export;
+use crate::transport::{Frame, Full, Pulse, Transport};
+
+/// Pulses of some seconds, and frames of some thousand turns.
+const MOST_PULSES: usize = 64;
+const MOST_TURNS: usize = 4096;
+/// Pause after a connection could not be made.
+const REDIAL: Duration = Duration::from_millis(50);
+/// A connection whose other end takes nothing for so long is made anew.
+const SILENT_LINK: Duration = Duration::from_secs(2);
+/// What waits is written together up to this size.
+const WRITE_BYTES: usize = 256 << 10;
+
+#[derive(Default)]
+pub(super) struct Peers(RwLock<BTreeMap<NodeId, Arc<Peer>>>);
+
+struct Peer {
+    pulses: Queue,
+    frames: Queue,
+}
+
+/// Of encoded messages.
+struct Queue {
+    sender: mpsc::Sender<Vec<u8>>,
+    bytes: Arc<AtomicUsize>,
+}
+
+impl Queue {
+    /// Anything is let into an empty one.
+    fn push(&self, messages: Vec<u8>) -> Result<(), Full> {
+        let (length, before) = (messages.len(), self.bytes.fetch_add(messages.len(), Relaxed));
+        if (before == 0 || before + length <= MAX_FRAME_QUEUE_BYTES) && self.sender.try_send(messages).is_ok()
+        {
+            return Ok(());
+        }
+        self.bytes.fetch_sub(length, Relaxed);
+        Err(Full)
+    }
+}
+
+impl Transport for Net {
+    fn pulse(&self, to: NodeId, pulse: Pulse) {
+        let mut message = vec![];
+        wire::put_message(&mut message, |out| wire::put_pulse(out, pulse));
+        // The next one says as much.
+        let _ = self.peer(to).map(|peer| peer.pulses.push(message));
+    }
+
+    fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
+        let mut messages = Vec::with_capacity(frames.iter().map(Frame::bytes).sum());
+        let mut rest = frames.iter().peekable();
+        while rest.peek().is_some() {
+            let full_at = messages.len() + MAX_FRAME_QUEUE_BYTES;
+            wire::put_message(&mut messages, |out| {
+                while let Some(frame) = rest.next_if(|_| out.len() < full_at) {
+                    wire::put_frame(out, frame);
+                }
+            });
+        }
+        let queued = self.peer(to).ok_or(Full).and_then(|peer| peer.frames.push(messages));
+        self.dropped_frames.fetch_add(u64::from(queued.is_err()), Relaxed);
+        queued
+    }
+
+    fn send_snapshot(&self, to: NodeId, export: Export) {
+        if let Some(net) = self.own.upgrade() {
+            self.rpc.spawn(transfer::send(net, to, export));
+        }
+    }
+}
+
+impl Net {
+    fn peer(&self, to: NodeId) -> Option<Arc<Peer>> {
+        if let Some(peer) = self.peers.0.read().get(&to) {
+            return Some(peer.clone());
+        }
+        let net = self.own.upgrade()?;
+        let queue = |purpose, room, runtime: &tokio::runtime::Handle| {
+            let ((sender, queue), bytes) = (mpsc::channel(room), Arc::default());
+            runtime.spawn(Writer { net: net.clone(), to, purpose, queue, bytes: Arc::clone(&bytes) }.run());
+            Queue { sender, bytes }
+        };
+        let new = || Peer {
+            pulses: queue(Purpose::Pulses, MOST_PULSES, &self.pulse),
+            frames: queue(Purpose::Frames, MOST_TURNS, &self.rpc),
+        };
+        Some(self.peers.0.write().entry(to).or_insert_with(|| Arc::new(new())).clone())
+    }
+}
+
+struct Writer {
+    net: Arc<Net>,
+    to: NodeId,
+    purpose: Purpose,
+    queue: mpsc::Receiver<Vec<u8>>,
+    bytes: Arc<AtomicUsize>,
+}
+
+impl Writer {
+    /// Tells of a node that cannot be reached once for each reason, and again when it is back.
+    async fn run(mut self) {
+        let (node, mut told) = (self.to.0, None);
+        let is_teller = self.purpose == Purpose::Pulses;
+        while let Some(first) = self.next().await {
+            match self.net.dial(self.to, self.purpose).await {
+                Ok(link) => {
+                    if told.take().is_some() && is_teller {
+                        tracing::info!(node, "a node can be reached again");
+                    }
+                    let error = self.write_all(link, first).await;
+                    tracing::debug!(node, ?error, "a connection to a node has ended");
+                }
+                Err(error) => {
+                    let is_news = told.replace(error.to_string()) != Some(error.to_string());
+                    if is_news && is_teller && !matches!(error, NetError::Node(_)) {
+                        tracing::warn!(node, %error, "a node cannot be reached");
+                    }
+                    self.drop_all();
+                    tokio::time::sleep(REDIAL).await;
+                }
+            }
+        }
+    }
+
+    async fn write_all(&mut self, mut link: Link, mut out: Vec<u8>) -> io::Result<()> {
+        link.give_up_after(SILENT_LINK)?;
+        loop {
+            while out.len() < WRITE_BYTES
+                && let Some(more) = self.waiting()
+            {
+                out.extend_from_slice(&more);
+            }
+            link.write_all(&out).await?;
+            link.flush().await?;
+            self.net.sent_bytes.fetch_add(out.len() as u64, Relaxed);
+            // Nothing ever comes back. That the other end is gone must be known before the next message is lost to it.
+            out = tokio::select! {
+                biased;
+                closed = link.read_u8() => return closed.map(drop),
+                Some(next) = self.next() => next,
+            };
+        }
+    }
+
+    async fn next(&mut self) -> Option<Vec<u8>> {
+        self.queue.recv().await.inspect(|messages| self.taken(messages))
+    }
+
+    fn waiting(&mut self) -> Option<Vec<u8>> {
+        self.queue.try_recv().ok().inspect(|messages| self.taken(messages))
+    }
+
+    fn taken(&self, messages: &[u8]) {
+        self.bytes.fetch_sub(messages.len(), Relaxed);
+    }
+
+    fn drop_all(&mut self) {
+        let dropped = 1 + std::iter::from_fn(|| self.waiting()).count() as u64;
+        if self.purpose == Purpose::Frames {
+            self.net.dropped_frames.fetch_add(dropped, Relaxed);
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The rpc port: finds out who has come, and takes each connection to what it is for.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::io::BufReader;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+
+use super::link::{Caller, HANDSHAKE_LIMIT, Hello, Link, Preamble, Purpose, Welcome, within};
+use super::tls::{self, Prover};
+use super::{Net, NetError, Refusal, transfer, wire};
+use crate::NodeId;
+use crate::members::{MemberState, Start};
+
+/// Connections of which it is not known yet who they are; further ones wait in the kernel's queue.
+const MOST_UNKNOWN: usize = 256;
+/// Pause after an accept that failed, for want of file descriptors say.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Refusals are logged so often at most: whoever is refused tries again and again.
+const TELL_EVERY: Duration = Duration::from_secs(10);
+const READ_BYTES: usize = 64 << 10;
+
+pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
+    let port = match port.set_nonblocking(true).and_then(|()| TcpListener::from_std(port)) {
+        Ok(port) => port,
+        Err(error) => return tracing::error!(%error, "the rpc port failed"),
+    };
+    let (unknown, told_at) = (Arc::new(Semaphore::new(MOST_UNKNOWN)), Arc::new(Mutex::new(None)));
+    while let Ok(place) = unknown.clone().acquire_owned().await {
+        let Ok((socket, peer)) = port.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        let (net, told_at) = (net.clone(), told_at.clone());
+        tokio::spawn(async move {
+            let admitted = within(HANDSHAKE_LIMIT, net.admit(socket)).await;
+            drop(place);
+            match admitted {
+                Ok((link, hello)) => net.clone().dispatch(link, hello).await,
+                Err(error) => net.tell_refusal(&told_at, peer, &error),
+            }
+        });
+    }
+}
+
+impl Net {
+    async fn admit(&self, mut socket: TcpStream) -> Result<(Link, Hello), NetError> {
+        Preamble::of(&self.identity).exchange(&mut socket).await?;
+        let mut link = match &self.identity.secrets {
+            Some(secrets) => Link::Tls(Box::new(secrets.acceptor.accept(socket).await?.into())),
+            None => Link::Plain(socket),
+        };
+        let hello: Hello = wire::read_json(&mut link).await?;
+        let welcome = self.welcome(&link, &hello);
+        wire::write_json(&mut link, &welcome).await?;
+        welcome?;
+        if let Caller::Node { id, address, .. } = &hello.caller {
+            self.addresses.lock().insert(*id, address.clone());
+        }
+        Ok((link, hello))
+    }
+
+    fn welcome(&self, link: &Link, hello: &Hello) -> Welcome {
+        match (&hello.caller, link, &self.identity.secrets) {
+            (Caller::Node { id, .. }, Link::Tls(stream), _) if !tls::is_node(stream, *id) => {
+                Err(Refusal::WrongNode)
+            }
+            (Caller::Node { to: Some(to), .. }, ..) if *to != self.identity.id() => Err(Refusal::WrongNode),
+            (Caller::Node { id, start, .. }, ..) => self.check_member(*id, *start).map(|()| vec![]),
+            (Caller::Guest { .. }, ..) if hello.purpose != Purpose::Request => Err(Refusal::WrongNode),
+            (Caller::Guest { proof }, Link::Tls(stream), Some(secrets)) => {
+                let is_right = tls::is_proof(stream, &secrets.token, Prover::Guest, proof);
+                tls::prove(stream, &secrets.token, Prover::Host)
+                    .ok()
+                    .filter(|_| is_right)
+                    .ok_or(Refusal::Token)
+            }
+            (Caller::Guest { .. }, ..) => Ok(vec![]),
+        }
+    }
+
+    /// A node that this one has no record of has joined while it was away.
+    pub(super) fn check_member(&self, node: NodeId, start: Start) -> Result<(), Refusal> {
+        let members = self.node().map(|own| own.members().all()).unwrap_or_default();
+        match members.get(&node) {
+            Some(member) if member.state == MemberState::Removed => Err(Refusal::Removed { node }),
+            Some(member) if !start.follows(member.start) => Err(Refusal::Stale { node }),
+            _ => Ok(()),
+        }
+    }
+
+    fn tell_refusal(&self, told_at: &Mutex<Option<Duration>>, peer: SocketAddr, error: &NetError) {
+        let (mut told_at, now) = (told_at.lock(), self.env.mono());
+        if matches!(error, NetError::Refused(_)) && told_at.is_none_or(|at| at + TELL_EVERY <= now) {
+            *told_at = Some(now);
+            tracing::warn!(%peer, %error, "a connection to the rpc port is refused");
+        }
+    }
+
+    async fn dispatch(self: Arc<Net>, link: Link, hello: Hello) {
+        let Some(host) = self.host.get() else { return };
+        let ended = match (hello.purpose, hello.caller) {
+            (Purpose::Request, caller) => self.answer(link, &caller).await,
+            (_, Caller::Guest { .. }) => return,
+            (Purpose::Client, _) => return host.client(link),
+            (Purpose::Query, _) => return host.query(link),
+            (Purpose::Snapshot, _) => transfer::receive(&self, link).await,
+            (Purpose::Frames, Caller::Node { id, start, .. }) => self.read_frames(link, id, start).await,
+            (Purpose::Pulses, Caller::Node { id, start, .. }) => {
+                return drop(self.pulse.spawn(self.clone().read_pulses(link, id, start)));
+            }
+        };
+        if let Err(error) = ended {
+            tracing::debug!(%error, purpose = ?hello.purpose, "a connection of another node has ended");
+        }
+    }
+
+    async fn read_frames(&self, link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
+        let mut link = BufReader::with_capacity(READ_BYTES, link);
+        loop {
+            let frames = wire::frames(wire::read_message(&mut link, wire::LONGEST).await?)?;
+            self.check_member(from, start)?;
+            if self.node()?.deliver(from, frames).is_err() {
+                self.dropped_frames.fetch_add(1, Relaxed);
+            }
+        }
+    }
+
+    async fn read_pulses(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
+        link.move_here()?;
+        let mut link = BufReader::new(link);
+        loop {
+            let pulse = wire::pulse(wire::read_message(&mut link, wire::LONGEST_SMALL).await?)?;
+            self.check_member(from, start)?;
+            self.node()?.liveness().receive(from, pulse);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Questions to a cluster, one a connection. Any node takes them, and passes them on to its leader.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::identity::Record;
+use super::link::{self, Dialer, Link, Purpose, within};
+use super::tls::Credentials;
+use super::{ClusterId, NetError, Refusal, Security, wire};
+use crate::members::{MemberState, Profile, Start};
+use crate::{NodeId, NodeStatus};
+
+/// Above what a leader may take for an answer, and a node for passing it on.
+const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum Request {
+    Join {
+        profile: Profile,
+        wall_millis: u64,
+    },
+    /// A member has started.
+    Announce {
+        node: NodeId,
+        profile: Profile,
+        start: Start,
+    },
+    SetState {
+        node: NodeId,
+        state: MemberState,
+    },
+    Status,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Reply {
+    Joined { cluster: ClusterId, node: NodeId, credentials: Option<Credentials> },
+    Done,
+    Status(Status),
+}
+
+/// A cluster as its leader sees it; without one, as far as the node that was asked knows it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Status {
+    pub cluster: ClusterId,
+    pub leader: Option<NodeId>,
+    pub term: Option<u64>,
+    pub ranges: usize,
+    pub nodes: Vec<NodeStatus>,
+}
+
+pub(super) async fn ask(mut link: Link, request: &Request) -> Result<Reply, NetError> {
+    wire::write_json(&mut link, request).await?;
+    Ok(within(ANSWER_LIMIT, wire::read_json::<Result<Reply, Refusal>>(&mut link)).await??)
+}
+
+pub(super) fn unexpected() -> NetError {
+    wire::malformed("the answer is to another question").into()
+}
+
+/// Somebody who knows the join token, and a node to ask.
+pub struct Operator {
+    pub address: String,
+    pub security: Security,
+}
+
+impl Operator {
+    /// Of the node that has this data directory.
+    pub fn of_directory(dir: &Path) -> io::Result<Operator> {
+        let none = || {
+            io::Error::other(format!("{} is not the data directory of a member of a cluster", dir.display()))
+        };
+        let record = Record::read(dir)?.ok_or_else(none)?;
+        Ok(Operator { security: record.security(dir, None)?, address: record.address })
+    }
+
+    pub async fn status(&self) -> Result<Status, NetError> {
+        match self.ask(&Request::Status).await? {
+            Reply::Status(status) => Ok(status),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Returns when the state is on record; what follows from it takes its time.
+    pub async fn set_state(&self, node: NodeId, state: MemberState) -> Result<(), NetError> {
+        self.ask(&Request::SetState { node, state }).await.map(drop)
+    }
+
+    pub(super) async fn ask(&self, request: &Request) -> Result<Reply, NetError> {
+        ask(link::dial(&self.address, Dialer::Guest(&self.security), Purpose::Request).await?, request).await
+    }
+}

@@ -1,0 +1,186 @@
+//! Who may speak to a node of a secure cluster.
+//!
+//! The founder makes an authority, which signs a certificate for each node: its only name is `node-<id>.phantomdb`. Every
+//! member has the authority's key, since any may come to lead and admit others. Certificates do not expire; a removed node
+//! is refused by its id.
+//!
+//! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove
+//! that they know the join token, by an HMAC of keys of that very TLS session: of no use to anybody in between.
+
+use std::io;
+use std::sync::Arc;
+
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use ring::hmac;
+use serde::{Deserialize, Serialize};
+use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring::default_provider, verify_tls13_signature};
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use tokio_rustls::rustls::{
+    self, ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme,
+};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+
+use super::ClusterId;
+use crate::NodeId;
+
+/// The name that every node answers to: whom a connection has reached is checked by its certificate afterwards.
+const ANY_NODE: &str = "node.phantomdb";
+
+/// All in PEM.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Credentials {
+    authority: String,
+    authority_key: String,
+    certificate: String,
+    key: String,
+}
+
+impl Credentials {
+    pub(super) fn found(cluster: ClusterId) -> io::Result<Credentials> {
+        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let authority = authority(cluster).self_signed(&key).map_err(io::Error::other)?.pem();
+        let none = String::new;
+        let bare =
+            Credentials { authority, authority_key: key.serialize_pem(), certificate: none(), key: none() };
+        bare.issue(cluster, NodeId::FOUNDER)
+    }
+
+    /// Those of another node.
+    pub(super) fn issue(&self, cluster: ClusterId, node: NodeId) -> io::Result<Credentials> {
+        let issue = || -> Result<Credentials, rcgen::Error> {
+            let issuer = Issuer::new(authority(cluster), KeyPair::from_pem(&self.authority_key)?);
+            let (key, mut params) =
+                (KeyPair::generate()?, CertificateParams::new([name(node), ANY_NODE.into()])?);
+            params.distinguished_name.push(DnType::CommonName, name(node));
+            let certificate = params.signed_by(&key, &issuer)?.pem();
+            Ok(Credentials { certificate, key: key.serialize_pem(), ..self.clone() })
+        };
+        issue().map_err(io::Error::other)
+    }
+
+    /// Both ends of a connection between members.
+    pub(super) fn ends(
+        &self,
+    ) -> Result<(TlsConnector, TlsAcceptor), Box<dyn std::error::Error + Send + Sync>> {
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_slice(self.authority.as_bytes())?)?;
+        let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
+        let chain = vec![CertificateDer::from_pem_slice(self.certificate.as_bytes())?];
+        let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes())?;
+        let client = ClientConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(&[&rustls::version::TLS13])?
+            .with_root_certificates(roots.clone())
+            .with_client_auth_cert(chain.clone(), key.clone_key())?;
+        let members = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
+        let mut server = ServerConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&rustls::version::TLS13])?
+            .with_client_cert_verifier(members.allow_unauthenticated().build()?)
+            .with_single_cert(chain, key)?;
+        // Every connection shows its certificates anew.
+        server.send_tls13_tickets = 0;
+        Ok((Arc::new(client).into(), Arc::new(server).into()))
+    }
+}
+
+fn authority(cluster: ClusterId) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, format!("PhantomDB cluster {cluster}"));
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params
+}
+
+fn name(node: NodeId) -> String {
+    format!("node-{}.phantomdb", node.0)
+}
+
+pub(super) fn any_node() -> ServerName<'static> {
+    ServerName::try_from(ANY_NODE).expect("a name of the DNS")
+}
+
+/// Whether the other end has shown the certificate of this node. The handshake has checked who signed it.
+pub(super) fn is_node<S>(stream: &TlsStream<S>, node: NodeId) -> bool {
+    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let shown = shown.and_then(|certificate| ParsedCertificate::try_from(certificate).ok());
+    let named = shown.zip(ServerName::try_from(name(node)).ok());
+    named.is_some_and(|(certificate, name)| rustls::client::verify_server_name(&certificate, &name).is_ok())
+}
+
+/// Who proves that he knows the token: one's proof is not the other's.
+#[derive(Clone, Copy)]
+pub(super) enum Prover {
+    Guest,
+    Host,
+}
+
+pub(super) fn prove<S>(stream: &TlsStream<S>, token: &str, prover: Prover) -> io::Result<Vec<u8>> {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes());
+    Ok(hmac::sign(&key, &session(stream, prover)?).as_ref().to_vec())
+}
+
+pub(super) fn is_proof<S>(stream: &TlsStream<S>, token: &str, prover: Prover, proof: &[u8]) -> bool {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes());
+    session(stream, prover).is_ok_and(|session| hmac::verify(&key, &session, proof).is_ok())
+}
+
+/// RFC 8446, section 7.5.
+fn session<S>(stream: &TlsStream<S>, prover: Prover) -> io::Result<[u8; 32]> {
+    let (label, context) = (b"EXPORTER-phantomdb-join-token", Some(&[prover as u8][..]));
+    match stream {
+        TlsStream::Client(stream) => stream.get_ref().1.export_keying_material([0; 32], label, context),
+        TlsStream::Server(stream) => stream.get_ref().1.export_keying_material([0; 32], label, context),
+    }
+    .map_err(io::Error::other)
+}
+
+/// A guest's end: whoever answers has to prove the token before he is told or believed anything.
+pub(super) fn guest_end() -> io::Result<TlsConnector> {
+    let provider = Arc::new(default_provider());
+    let config = ClientConfig::builder_with_provider(provider.clone())
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .map_err(io::Error::other)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(TokenDecides(provider)))
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
+}
+
+#[derive(Debug)]
+struct TokenDecides(Arc<CryptoProvider>);
+
+impl ServerCertVerifier for TokenDecides {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Err(rustls::PeerIncompatible::Tls12NotOffered.into())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.0.signature_verification_algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.signature_verification_algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,102 @@
+//! A snapshot on the wire: its marks; the answer whether it is wanted; its chunks; an empty message; the answer whether it
+//! is installed. Disks are read and written on threads of their own.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use storage::engine::{Engine as _, WriteBatch};
+
+use super::link::{Link, Purpose, within};
+use super::{Net, NetError, Refusal, wire};
+use crate::NodeId;
+use crate::driver::covers;
+use crate::snapshot::{Export, Marks, decode_marks, encode_marks};
+
+/// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection lives.
+const CHUNK_LIMIT: Duration = Duration::from_secs(30);
+/// Pause after a failure: a full disk, say, would be filled again at once.
+const AFTER_FAILURE: Duration = Duration::from_secs(1);
+
+type Verdict = Result<(), Refusal>;
+
+pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
+    let sent = try_send(&net, to, export).await;
+    match &sent {
+        Ok(bytes) => tracing::info!(node = to.0, bytes, "a snapshot has been installed on a node"),
+        Err(error) => {
+            tracing::warn!(node = to.0, %error, "a snapshot did not reach a node; it is tried again");
+            tokio::time::sleep(AFTER_FAILURE).await;
+        }
+    }
+    if let Ok(node) = net.node() {
+        node.snapshot_sent(to, sent.is_ok());
+    }
+}
+
+async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetError> {
+    let mut link = net.dial(to, Purpose::Snapshot).await?;
+    wire::write_message(&mut link, &encode_marks(&export.marks)).await?;
+    within(CHUNK_LIMIT, wire::read_json::<Verdict>(&mut link)).await??;
+    let mut bytes = 0;
+    loop {
+        let chunk;
+        (chunk, export) = aside(move || Ok((export.next_chunk()?, export))).await?;
+        let payload = chunk.as_ref().map_or(&[][..], WriteBatch::as_bytes);
+        within(CHUNK_LIMIT, wire::write_message(&mut link, payload)).await?;
+        net.sent_bytes.fetch_add(payload.len() as u64, Relaxed);
+        bytes += payload.len() as u64;
+        if chunk.is_none() {
+            wire::read_json::<Verdict>(&mut link).await??;
+            return Ok(bytes);
+        }
+    }
+}
+
+pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
+    let marks = within(CHUNK_LIMIT, wire::read_message(&mut link, wire::LONGEST)).await?;
+    let marks =
+        decode_marks(&marks).ok_or_else(|| wire::malformed("the marks of a snapshot are malformed"))?;
+    let (only_one, node) = (net.importing.try_lock(), net.node()?);
+    let later = |why: &str| Err(Refusal::Later(why.to_owned()));
+    let wanted: Verdict = match only_one {
+        Err(_) => later("it is busy with another snapshot"),
+        Ok(_) if !covers(&marks, &node.engine().ranges().map_err(crate::Error::from)?) => {
+            later("it is ahead in some range")
+        }
+        Ok(_) => Ok(()),
+    };
+    wire::write_json(&mut link, &wanted).await?;
+    wanted?;
+    let installed = take_in(net, &mut link, marks).await;
+    let inbox = net.inbox.clone();
+    // A node that stops may be in the middle of it: its next start knows what to do.
+    aside(move || if inbox.decided()?.is_none() { inbox.clear() } else { Ok(()) }).await?;
+    let verdict: Verdict = installed.or_else(|error| {
+        tracing::warn!(%error, "a snapshot was not installed");
+        later(&error.to_string())
+    });
+    Ok(wire::write_json(&mut link, &verdict).await?)
+}
+
+async fn take_in(net: &Net, link: &mut Link, marks: Marks) -> Result<(), NetError> {
+    let inbox = net.inbox.clone();
+    let mut import = aside(move || inbox.receive()).await?;
+    loop {
+        let chunk = within(CHUNK_LIMIT, wire::read_message(link, wire::LONGEST)).await?;
+        if chunk.is_empty() {
+            break;
+        }
+        import = aside(move || import.add(&WriteBatch::from_bytes(chunk)?).map(|()| import)).await?;
+    }
+    aside(move || import.finish()).await?;
+    let installed = net.node()?.install(marks);
+    Ok(installed.await.map(drop).map_err(crate::Error::from)?)
+}
+
+async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> crate::Result<T> + Send + 'static,
+) -> Result<T, NetError> {
+    Ok(tokio::task::spawn_blocking(work).await.map_err(io::Error::other)??)
+}

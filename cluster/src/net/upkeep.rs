@@ -1,0 +1,90 @@
+//! What a node does by the clock: it beats, tells the cluster of its start, looks for the others when it hears no leader,
+//! and as the leader ends what operators have begun.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::admin::MOST_CLOCK_OFFSET;
+use super::link::Purpose;
+use super::request::Request;
+use super::{Net, NetError, Refusal};
+use crate::limits::TICK;
+use crate::{Node, Seat};
+
+const ROUND: Duration = Duration::from_millis(100);
+/// Rounds between two searches for the others, and between two looks at their clocks.
+const SEARCH_EVERY: u32 = 20;
+const CLOCKS_EVERY: u32 = 600;
+
+pub(super) async fn tick(net: Arc<Net>) {
+    while net.node().map(|node| node.liveness().tick()).is_ok() {
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+pub(super) async fn run(net: Arc<Net>) {
+    let mut is_announced = false;
+    tokio::spawn(check_hints(net.clone()));
+    for round in (0..CLOCKS_EVERY).cycle() {
+        let Ok(node) = net.node() else { return };
+        let is_vacant = matches!(*node.seat().borrow(), Seat::Vacant);
+        if is_vacant && round % SEARCH_EVERY == 0 {
+            search(&net, &node);
+        }
+        if !is_announced && !is_vacant {
+            is_announced =
+                announce(&net).await.inspect_err(|error| tracing::debug!(%error, "not announced")).is_ok();
+        }
+        if let Some(leader) = node.leader()
+            && let Err(error) = net.remove_decommissioned(&leader).await
+        {
+            tracing::debug!(%error, "a decommissioned node is not removed yet");
+        }
+        if round == SEARCH_EVERY {
+            check_clocks(&node);
+        }
+        drop(node);
+        tokio::time::sleep(ROUND).await;
+    }
+}
+
+async fn announce(net: &Arc<Net>) -> Result<(), NetError> {
+    let (node, start) = (net.identity.id(), net.identity.record.start);
+    let request = Request::Announce { node, profile: net.profile.clone(), start };
+    net.pass_on(request).await.inspect_err(|refusal| net.heed(refusal))?;
+    let own = net.clone();
+    Ok(tokio::task::spawn_blocking(move || own.identity.announced())
+        .await
+        .map_err(std::io::Error::other)??)
+}
+
+/// A hello tells the others where this node is now, and their answer tells it whether it is still one of them.
+fn search(net: &Arc<Net>, node: &Node) {
+    let known = node.members().present().into_iter().map(|member| member.profile.address);
+    let all: std::collections::BTreeSet<String> = known.chain(net.hints.iter().cloned()).collect();
+    for address in all.into_iter().filter(|address| address != net.address()) {
+        let net = net.clone();
+        tokio::spawn(async move { net.dial_at(&address, None, Purpose::Request).await.map(drop) });
+    }
+}
+
+/// A member does not need the addresses that it was told to join. If they are strangers, somebody should know.
+async fn check_hints(net: Arc<Net>) {
+    for address in net.hints.iter().filter(|address| *address != net.address()) {
+        if let Err(NetError::Refused(refusal @ Refusal::Cluster(_))) =
+            net.dial_at(address, None, Purpose::Request).await
+        {
+            tracing::warn!("this node stays in its cluster, and does not join {address}: {refusal}");
+        }
+    }
+}
+
+fn check_clocks(node: &Node) {
+    for member in node.members().present() {
+        let offset = node.liveness().heard(member.id).map_or(0, |heard| heard.clock_offset_millis);
+        if Duration::from_millis(offset.unsigned_abs()) > MOST_CLOCK_OFFSET {
+            let what = "the clock of a node is far off this one's; no commit is at risk, but now() follows the leader's";
+            tracing::warn!(node = member.id.0, seconds = offset / 1000, "{what}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! A node under one lease: all that may be proposed. What was decided under this lease is taken under no other.
+
+use std::ops::{Deref, Range};
+use std::sync::Arc;
+
+use storage::Ts;
+use storage::engine::{RangeId, WriteBatch};
+use tokio::sync::oneshot;
+
+use super::mailbox::Ticket;
+use super::{Node, Proposal, State};
+use crate::driver::Event;
+use crate::metrics::Counters;
+use crate::{Error, Lease, ProposeError, Result, Route, keys, split};
+
+/// See the module. When the lease is over everything is refused with `LeadLost`.
+#[derive(Clone)]
+pub struct Leader {
+    pub(super) node: Arc<Node>,
+    pub(super) lease: Arc<Lease>,
+}
+
+impl Deref for Leader {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
+
+impl Leader {
+    pub fn lease(&self) -> &Arc<Lease> {
+        &self.lease
+    }
+
+    /// A timestamp above every one that any node has given out before.
+    pub fn next_ts(&self) -> Result<Ts> {
+        let next = self.tso.next();
+        if self.lease.is_over() { Err(ProposeError::LeadLost.into()) } else { next }
+    }
+
+    /// Replicates `batch` in a range: when the proposal answers `Ok`, the batch is durable in the logs of a majority,
+    /// applied to the engine, and the handler has heard of it. Never blocks; dropping the proposal does
+    /// not take the batch back.
+    pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
+        let (event, proposal) = self.admit(route.into(), batch);
+        event.into_iter().for_each(|event| self.mailbox.post(event));
+        proposal
+    }
+
+    /// As `propose` for each of several batches, which share the loop's turn and its sync.
+    pub fn propose_together(&self, batches: impl IntoIterator<Item = (Route, WriteBatch)>) -> Vec<Proposal> {
+        let (events, proposals): (Vec<_>, Vec<_>) =
+            batches.into_iter().map(|(route, batch)| self.admit(route, batch)).unzip();
+        self.mailbox.post_all(events.into_iter().flatten());
+        proposals
+    }
+
+    fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
+        // The loop asks again; but it may hang, and nobody should wait for it.
+        let is_lost = self.lease.is_over() && self.has_network;
+        match if is_lost { Err(ProposeError::LeadLost) } else { self.mailbox.admit(batch.as_bytes().len()) } {
+            Ok(bytes) => {
+                let (sender, receiver) = oneshot::channel();
+                let (term, waiter) = (self.lease.term(), Ticket { sender, bytes });
+                (Some(Event::Propose { term, route, batch, waiter }), Proposal(State::Waiting(receiver)))
+            }
+            Err(error) => {
+                Counters::add(&self.shared.counters.refused, 1);
+                (None, Proposal(State::Refused(error)))
+            }
+        }
+    }
+
+    /// Splits the range that holds `key`, a key of a table without version: from it on the keys belong to a new
+    /// range, which is served a moment after this answers. `RangeChanged` when `key` begins a range already.
+    pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
+        let parent = self.ranges().find(key).ok_or(ProposeError::NotLeader)?;
+        if keys::owner(key).is_some() || parent.range == keys::META || parent.span.lo == key {
+            return Err(ProposeError::RangeChanged.into());
+        }
+        let child = RangeId(self.allocate_ids("range", keys::FIRST_DATA.0 + 1, 1).await?.start);
+        let (term, route, key) = (self.lease.term(), parent.route(), key.to_vec());
+        self.ask(|waiter| Event::Split { term, route, key, child, waiter }).await?;
+        Ok(child)
+    }
+
+    /// Splits every range of tables that holds more than `most` bytes, in the middle; answers how many. To be
+    /// called now and then; reads the engine.
+    pub async fn split_large(&self, most: u64) -> Result<usize> {
+        let mut count = 0;
+        for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {
+            let engine = Arc::clone(&self.engine);
+            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.span, most));
+            let Some(key) = chosen.await.map_err(|_| Error::ShuttingDown)?? else { continue };
+            match self.split(&key).await {
+                Ok(_) => count += 1,
+                Err(error) if error.retry() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(count)
+    }
+
+    /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which
+    /// begins at `first`. Ids taken and not used are lost. One raft round.
+    pub async fn allocate_ids(&self, name: &str, first: u64, count: u64) -> Result<Range<u64>> {
+        self.ids.allocate(self, name, first, count).await
+    }
+}

@@ -1,0 +1,179 @@
+//! The whole engine of one node on its way to another: for a node that is new, or too far behind for the log.
+//!
+//! All ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on
+//! both sides. The leader reads chunks (`Export`), the other node writes them to sorted export files in its [`Inbox`]
+//! (`Import`); its loop then puts them in the place of what its engine holds (`driver::install`).
+//!
+//! | file in the inbox | content |
+//! |---|---|
+//! | `data.kvf`, `intent.kvf` | the two spaces (`storage::kvf`) |
+//! | `MARKS` | for each range its id, applied index and term, varints; then their crc32c, u32 LE |
+//!
+//! `MARKS` is there from the decision to install until engine and log are durable: a start that finds it installs again.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use storage::engine::batch::{get_varint, put_varint};
+use storage::engine::{
+    AnyEngine, AnyIter, ApplyState, Engine as _, Iter as _, Op, RangeId, ReadMode, Snapshot as _, Space,
+    Span, WriteBatch,
+};
+use storage::kvf::{KvfReader, KvfWriter};
+use storage::vfs::{Vfs, read_file, replace_file};
+
+use crate::Result;
+use crate::limits::SNAPSHOT_CHUNK_BYTES;
+
+/// How far each range is applied.
+pub type Marks = Vec<(RangeId, ApplyState)>;
+
+const SPACES: [(Space, &str); 2] = [(Space::Data, "data.kvf"), (Space::Intent, "intent.kvf")];
+const MARKS: &str = "MARKS";
+
+/// An engine as it was at one moment. It holds the engine's files until dropped.
+pub struct Export {
+    pub marks: Marks,
+    /// The spaces that are left, the next one last; each cursor stands at an entry.
+    cursors: Vec<(Space, AnyIter)>,
+}
+
+impl Export {
+    /// For the loop: nothing may be applied meanwhile.
+    pub(crate) fn take(engine: &AnyEngine) -> Result<Export> {
+        let (marks, snapshot, mut cursors) = (engine.ranges()?, engine.snapshot(), vec![]);
+        for (space, _) in SPACES {
+            // A snapshot alone does not keep versions from being collected; a cursor does.
+            let mut cursor = snapshot.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block)?;
+            if cursor.seek_ge(&[])? {
+                cursors.push((space, cursor));
+            }
+        }
+        Ok(Export { marks, cursors })
+    }
+
+    /// The next entries, in order within their space; `None` at the end. Reads the disk.
+    pub fn next_chunk(&mut self) -> Result<Option<WriteBatch>> {
+        let Some((space, cursor)) = self.cursors.last_mut() else { return Ok(None) };
+        let mut chunk = WriteBatch::new();
+        while chunk.as_bytes().len() < SNAPSHOT_CHUNK_BYTES {
+            chunk.put(*space, cursor.key(), cursor.value());
+            if !cursor.next()? {
+                self.cursors.pop();
+                break;
+            }
+        }
+        Ok(Some(chunk))
+    }
+}
+
+/// The directory in which a snapshot arrives. One at a time: from `receive` until the loop has answered.
+#[derive(Clone)]
+pub struct Inbox {
+    pub vfs: Arc<dyn Vfs>,
+    pub dir: PathBuf,
+}
+
+/// A snapshot that arrives.
+pub struct Import {
+    inbox: Inbox,
+    files: [KvfWriter; 2],
+}
+
+impl Import {
+    pub fn add(&mut self, chunk: &WriteBatch) -> Result<()> {
+        for op in chunk.iter() {
+            let Op::Put { space, key, value } = op else {
+                return Err(storage::Error::Malformed { what: "chunk of a snapshot" }.into());
+            };
+            self.files[space as usize].add(key, value)?;
+        }
+        Ok(())
+    }
+
+    /// Makes the files durable.
+    pub fn finish(self) -> Result<()> {
+        for file in self.files {
+            file.finish()?;
+        }
+        Ok(self.inbox.vfs.sync_dir(&self.inbox.dir)?)
+    }
+}
+
+impl Inbox {
+    pub fn receive(&self) -> Result<Import> {
+        self.vfs.create_dir_all(&self.dir)?;
+        self.dir.parent().map(|parent| self.vfs.sync_dir(parent)).transpose()?;
+        let [data, intent] = SPACES.map(|(_, name)| KvfWriter::create(&*self.vfs, &self.dir.join(name)));
+        Ok(Import { inbox: self.clone(), files: [data?, intent?] })
+    }
+
+    /// Removes what has arrived, and the decision to install it.
+    pub fn clear(&self) -> Result<()> {
+        for name in [MARKS].into_iter().chain(SPACES.map(|(_, name)| name)) {
+            if self.vfs.exists(&self.dir.join(name))? {
+                self.vfs.remove(&self.dir.join(name))?;
+                self.vfs.sync_dir(&self.dir)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// From here on there is no way back.
+    pub(crate) fn decide(&self, marks: &Marks) -> Result<()> {
+        let mut bytes = encode_marks(marks);
+        bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
+        Ok(replace_file(&*self.vfs, &self.dir.join(MARKS), &bytes)?)
+    }
+
+    /// The snapshot that was being installed when the process ended.
+    pub(crate) fn decided(&self) -> Result<Option<Marks>> {
+        let path = self.dir.join(MARKS);
+        if !self.vfs.exists(&path)? {
+            return Ok(None);
+        }
+        // Its name may not be durable yet, and the engine is about to depend on it.
+        self.vfs.sync_dir(&self.dir)?;
+        let bytes = read_file(&*self.vfs, &path)?;
+        let checked =
+            bytes.split_last_chunk().filter(|(marks, sum)| crc32c::crc32c(marks).to_le_bytes() == **sum);
+        let damaged = storage::Error::Corruption { path, what: "its checksum does not match".to_owned() };
+        Ok(Some(checked.and_then(|(marks, _)| decode_marks(marks)).ok_or(damaged)?))
+    }
+
+    /// Makes the engine hold the snapshot and nothing else, durably. Doing it twice changes nothing.
+    pub(crate) fn load(&self, engine: &AnyEngine, marks: &Marks) -> Result<()> {
+        for (space, name) in SPACES {
+            let file = KvfReader::open(&*self.vfs, &self.dir.join(name))?;
+            let (mut entries, mut chunk) = (file.cursor(), WriteBatch::new());
+            chunk.delete_range(space, &[], &[]);
+            while entries.advance()? {
+                if chunk.as_bytes().len() >= SNAPSHOT_CHUNK_BYTES {
+                    engine.apply_unlogged(&std::mem::take(&mut chunk), ReadMode::Block)?;
+                }
+                chunk.put(space, entries.key(), entries.value());
+            }
+            engine.apply_unlogged(&chunk, ReadMode::Block)?;
+        }
+        let nothing = WriteBatch::new();
+        engine.apply(&marks.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>())?;
+        Ok(engine.checkpoint()?)
+    }
+}
+
+pub(crate) fn encode_marks(marks: &Marks) -> Vec<u8> {
+    let mut bytes = vec![];
+    for (range, state) in marks {
+        [range.0, state.applied, state.term].into_iter().for_each(|number| put_varint(&mut bytes, number));
+    }
+    bytes
+}
+
+pub(crate) fn decode_marks(mut bytes: &[u8]) -> Option<Marks> {
+    let mut marks = vec![];
+    while !bytes.is_empty() {
+        let mut number = || get_varint(&mut bytes);
+        marks.push((RangeId(number()?), ApplyState { applied: number()?, term: number()? }));
+    }
+    Some(marks)
+}

@@ -1,0 +1,260 @@
+//! `phantomdb demo --nodes N`: a cluster of processes on this machine, which keys kill and start again.
+
+use super::shopper;
+use crate::config::{Authentication, Config, Options};
+use crate::operate::table;
+use crate::start::{Server, StartError, failed, print};
+use cluster::net::Operator;
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::mpsc;
+
+/// Until all nodes have joined and caught up.
+const FORMING: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+const RPC_PORT: u16 = 7432;
+
+/// One node of the demo.
+struct Member {
+    dir: PathBuf,
+    sql: SocketAddr,
+    http: SocketAddr,
+    rpc: SocketAddr,
+    /// `None` while it is killed.
+    process: Option<Child>,
+}
+
+struct Demo {
+    config: Config,
+    members: Vec<Member>,
+}
+
+/// Runs until Ctrl-C, SIGTERM or the key `q`. The data directory of `options` takes those of the nodes.
+pub async fn run(options: Options, nodes: u32, with_load: bool) -> Result<(), StartError> {
+    let (mut terminate, mut interrupt) =
+        (signal(SignalKind::terminate()).map_err(failed)?, signal(SignalKind::interrupt()).map_err(failed)?);
+    let mut demo = Demo::new(options.load().map_err(failed)?, nodes)?;
+    let ended = tokio::select! {
+        ended = demo.show(with_load) => ended,
+        _ = terminate.recv() => Ok(()),
+        _ = interrupt.recv() => Ok(()),
+    };
+    for process in demo.members.iter_mut().filter_map(|member| member.process.as_mut()) {
+        // It may have ended already.
+        let _ = process.kill().await;
+    }
+    ended
+}
+
+impl Demo {
+    fn new(config: Config, nodes: u32) -> Result<Demo, StartError> {
+        // Held until all are chosen, so that none is chosen twice.
+        let mut held = vec![];
+        let mut near = |first: SocketAddr, number: u16| -> Result<SocketAddr, StartError> {
+            let wanted = if first.port() == 0 { 0 } else { first.port().saturating_add(number) };
+            let port =
+                TcpListener::bind((first.ip(), wanted)).or_else(|_| TcpListener::bind((first.ip(), 0)));
+            held.push(port.map_err(failed)?);
+            held[held.len() - 1].local_addr().map_err(failed)
+        };
+        let member = |number: u16| {
+            let (sql, http) = (near(config.sql_addr, number)?, near(config.http_addr, number)?);
+            let rpc = near(SocketAddr::from(([127, 0, 0, 1], RPC_PORT)), number)?;
+            Ok(Member {
+                dir: config.data_dir.join(format!("node{}", number + 1)),
+                sql,
+                http,
+                rpc,
+                process: None,
+            })
+        };
+        let members = (0..).take(nodes as usize).map(member).collect::<Result<_, StartError>>()?;
+        Ok(Demo { config, members })
+    }
+
+    async fn show(&mut self, with_load: bool) -> Result<(), StartError> {
+        let (password, data) = self.fill_first(with_load).await?;
+        tokio::time::timeout(FORMING, self.form())
+            .await
+            .map_err(|_| failed("the nodes did not come together"))??;
+        print(&self.status_block(password.as_deref(), &data));
+        let addresses = self.members.iter().map(|member| member.sql).collect();
+        let _shopper = with_load.then(|| {
+            tokio_util::task::AbortOnDropHandle::new(tokio::spawn(shopper::run(addresses, password)))
+        });
+        let mut keys = keys();
+        while let Some(key) = keys.recv().await {
+            match (key.as_str(), key.parse::<usize>().ok().filter(|n| (1..=self.members.len()).contains(n))) {
+                ("q", _) => return Ok(()),
+                (_, Some(number)) => self.toggle(number - 1).await?,
+                _ => print(&self.nodes().await),
+            }
+        }
+        // Nobody types: only a signal ends it.
+        std::future::pending().await
+    }
+
+    /// The first node's database is made alone, as anybody's is who adds nodes later.
+    async fn fill_first(&self, with_data: bool) -> Result<(Option<String>, String), StartError> {
+        let (first, any) = (&self.members[0], SocketAddr::from(([127, 0, 0, 1], 0)));
+        let config = Config {
+            data_dir: first.dir.clone(),
+            sql_addr: any,
+            http_addr: any,
+            log: "warn".into(),
+            ..self.config.clone()
+        };
+        let server = Server::start(&config).await?;
+        let data = if with_data { super::load(&server).await } else { Ok("none".to_owned()) };
+        let password = server.password.clone();
+        server.shutdown().await?;
+        Ok((password, data?))
+    }
+
+    /// One after the other, so that a node's id is its key.
+    async fn form(&mut self) -> Result<(), StartError> {
+        for at in 0..self.members.len() {
+            self.start(at)?;
+            let voters = if at < 2 { 1 } else { 3 };
+            let is_whole = |nodes: &[cluster::NodeStatus]| {
+                let voting =
+                    nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).count();
+                nodes.len() > at && voting >= voters && nodes.iter().all(|node| node.lag.is_some())
+            };
+            while !self.status().await.is_some_and(|nodes| is_whole(&nodes)) {
+                let member = &mut self.members[at];
+                if member.process.as_mut().is_some_and(|process| !matches!(process.try_wait(), Ok(None))) {
+                    let log = std::fs::read_to_string(member.dir.with_extension("log")).unwrap_or_default();
+                    return Err(failed(format!(
+                        "node {} has ended: {}",
+                        at + 1,
+                        log.lines().last().unwrap_or_default()
+                    )));
+                }
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, at: usize) -> Result<(), StartError> {
+        let (config, first, member) = (&self.config, &self.members[0], &self.members[at]);
+        let mut command = Command::new(std::env::current_exe().map_err(failed)?);
+        command.arg("start").arg("--data-dir").arg(&member.dir);
+        for (flag, address) in [
+            ("--sql-addr", member.sql),
+            ("--http-addr", member.http),
+            ("--rpc-addr", member.rpc),
+            ("--join", first.rpc),
+        ] {
+            command.args([flag, &address.to_string()]);
+        }
+        command.args(passed_on(config, self.members.len()));
+        match config.authentication {
+            Authentication::Trust => drop(command.args(["--insecure", "--insecure-anywhere"])),
+            Authentication::Password if at > 0 => {
+                drop(command.arg("--join-token-file").arg(first.dir.join("join-token")))
+            }
+            Authentication::Password => {}
+        }
+        let log = std::fs::File::options().create(true).append(true).open(member.dir.with_extension("log"));
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log.map_err(failed)?)
+            .process_group(0)
+            .kill_on_drop(true);
+        // SAFETY: one system call between fork and exec. A demo that is killed leaves no nodes behind.
+        unsafe {
+            command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) {
+                0 => Ok(()),
+                _ => Err(std::io::Error::last_os_error()),
+            })
+        };
+        self.members[at].process = Some(command.spawn().map_err(failed)?);
+        Ok(())
+    }
+
+    async fn toggle(&mut self, at: usize) -> Result<(), StartError> {
+        let done = match self.members[at].process.take() {
+            Some(mut process) => process.kill().await.map(|()| "is killed").map_err(failed)?,
+            None => self.start(at).map(|()| "starts again")?,
+        };
+        print(&format!("node {} {done}\n", at + 1));
+        Ok(())
+    }
+
+    async fn status(&self) -> Option<Vec<cluster::NodeStatus>> {
+        for member in self.members.iter().filter(|member| member.process.is_some()) {
+            if let Ok(status) = Operator::of_directory(&member.dir).ok()?.status().await {
+                return Some(status.nodes);
+            }
+        }
+        None
+    }
+
+    async fn nodes(&self) -> String {
+        self.status().await.map_or_else(|| "no node answers\n".to_owned(), |nodes| table(&nodes))
+    }
+
+    fn status_block(&self, password: Option<&str>, data: &str) -> String {
+        let (password, mode) =
+            password.map_or((String::new(), "disable"), |password| (format!(":{password}"), "require"));
+        let mut text = format!("PhantomDB {}, {} nodes\n", env!("CARGO_PKG_VERSION"), self.members.len());
+        for (member, id) in self.members.iter().zip(1..) {
+            text += &format!(
+                "  node {id}      SQL {}  HTTP http://{}  rpc {}\n",
+                member.sql, member.http, member.rpc
+            );
+        }
+        let all = self.members.iter().map(|member| member.sql.to_string()).collect::<Vec<_>>().join(",");
+        text + &format!(
+            "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n  data, logs  {}\n  sample data {data}\n  \
+             Type a node's number and Enter to kill it or to start it again, Enter alone to see the nodes.\n  \
+             q or Ctrl-C ends the cluster and removes its directory.\n",
+            self.config.data_dir.display()
+        )
+    }
+}
+
+/// The demo's options for one of so many nodes, which share its memory.
+fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
+    const LEAST_MEMORY: u64 = 64 << 20;
+    let urls =
+        config.saga_urls.iter().map(|(name, url)| format!("{name}=http://{}{}", url.authority, url.path));
+    let format =
+        clap::ValueEnum::to_possible_value(&config.log_format).map(|value| value.get_name().to_owned());
+    let texts = [
+        ("--memory", Some((config.memory / nodes as u64).max(LEAST_MEMORY).to_string())),
+        ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
+        ("--range-size", config.range_size.map(|bytes| bytes.to_string())),
+        ("--saga-urls", Some(urls.collect::<Vec<_>>().join(","))),
+        ("--max-connections", Some(config.max_connections.to_string())),
+        ("--superuser-reserved-connections", Some(config.reserved_connections.to_string())),
+        ("--authentication-timeout", Some(format!("{}s", config.authentication_timeout.as_secs()))),
+        ("--log-format", format),
+        ("--log", Some(config.log.clone())),
+    ];
+    let texts = texts.into_iter().filter_map(|(flag, value)| Some([flag.into(), value?.into()]));
+    let files = config
+        .tls_files
+        .iter()
+        .flat_map(|(cert, key)| [["--tls-cert".into(), cert.into()], ["--tls-key".into(), key.into()]]);
+    texts.chain(files).flatten().collect()
+}
+
+/// Lines of the standard input, read by a thread that nobody waits for at the end.
+fn keys() -> mpsc::Receiver<String> {
+    let (sender, keys) = mpsc::channel(1);
+    std::thread::spawn(move || {
+        std::io::stdin()
+            .lines()
+            .map_while(Result::ok)
+            .try_for_each(|line| sender.blocking_send(line.trim().to_owned()))
+    });
+    keys
+}

@@ -1,0 +1,161 @@
+//! `phantomdb node` and `phantomdb cluster`: an operator's questions and orders, through the rpc port of any node.
+//!
+//! An order is a state in the cluster's records. The command waits for what follows from it, but need not: interrupted, the
+//! cluster goes on, and the same command waits again.
+
+use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
+use crate::config::{rpc_address, security};
+use crate::start::{StartError, failed, print};
+use cluster::members::MemberState;
+use cluster::net::{NetError, Operator, Refusal, Status};
+use cluster::{NodeId, NodeStatus};
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const ASK_EVERY: Duration = Duration::from_millis(100);
+/// How long an order waits for a leader, and for a node that answers.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// When a command says what it is waiting for.
+const TELL_AFTER: Duration = Duration::from_secs(10);
+
+pub async fn node(command: NodeCommand) -> Result<(), StartError> {
+    match command {
+        NodeCommand::Status(show) => {
+            let status = ask(&show).await?;
+            print(&if show.json { json(&status.nodes)? } else { table(&status.nodes) });
+            Ok(())
+        }
+        NodeCommand::Drain(node) => order(&node, MemberState::Draining, "is drained").await,
+        NodeCommand::Decommission(node) => order(&node, MemberState::Decommissioning, "is removed").await,
+        NodeCommand::Recommission(node) => order(&node, MemberState::Active, "is active").await,
+    }
+}
+
+pub async fn cluster(ClusterCommand::Status(show): ClusterCommand) -> Result<(), StartError> {
+    let status = ask(&show).await?;
+    print(&if show.json { json(&status)? } else { summary(&status) });
+    status.leader.map(drop).ok_or_else(|| failed("the node that was asked knows no leader"))
+}
+
+fn operator(target: &Target) -> Result<Operator, StartError> {
+    let Some(host) = &target.host else {
+        let of_directory =
+            Operator::of_directory(target.data_dir.as_deref().unwrap_or(Path::new("phantom-data")));
+        return of_directory.map_err(|error| failed(format!("{error}: give --data-dir or --host")));
+    };
+    let security = security(
+        target.insecure.unwrap_or(false),
+        target.join_token.as_deref(),
+        target.join_token_file.as_deref(),
+    );
+    Ok(Operator { address: rpc_address("host", host).map_err(failed)?, security: security.map_err(failed)? })
+}
+
+fn refused(operator: &Operator, error: &NetError) -> StartError {
+    match error {
+        NetError::Refused(Refusal::Never(why)) => failed(why),
+        _ => failed(format!("{}: {error}", operator.address)),
+    }
+}
+
+async fn ask(show: &Show) -> Result<Status, StartError> {
+    let operator = operator(&show.target)?;
+    operator.status().await.map_err(|error| refused(&operator, &error))
+}
+
+async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), StartError> {
+    let (mut operator, id, began) = (operator(&node.target)?, NodeId(node.id), Instant::now());
+    while let Err(error) = operator.set_state(id, state).await {
+        if !matches!(error, NetError::Refused(Refusal::Later(_))) || began.elapsed() > PATIENCE {
+            return Err(refused(&operator, &error));
+        }
+        sleep(ASK_EVERY).await;
+    }
+    let (mut heard_at, mut is_told, mut others) = (Instant::now(), false, vec![]);
+    loop {
+        match operator.status().await {
+            Ok(status) if has_followed(&status, id, state)? => break,
+            Ok(status) => {
+                heard_at = status.leader.map_or(heard_at, |_| Instant::now());
+                others = status.nodes.into_iter().filter(|n| n.state.stays()).map(|n| n.address).collect();
+            }
+            // The node that was asked may be the one that leaves.
+            Err(_) => operator.address = others.pop().unwrap_or(operator.address),
+        }
+        if heard_at.elapsed() > PATIENCE {
+            return Err(failed(
+                "no leader answers; the order stands, and the same command waits for it again",
+            ));
+        }
+        if began.elapsed() > TELL_AFTER && !std::mem::replace(&mut is_told, true) {
+            print("waiting for another node that is live and caught up: see phantomdb node status\n");
+        }
+        sleep(ASK_EVERY).await;
+    }
+    print(&format!("node {} {done}\n", node.id));
+    Ok(())
+}
+
+fn has_followed(status: &Status, id: NodeId, ordered: MemberState) -> Result<bool, StartError> {
+    let Some(node) = status.nodes.iter().find(|node| node.id == id).filter(|_| status.leader.is_some())
+    else {
+        return Ok(false);
+    };
+    match (ordered, node.state) {
+        (MemberState::Decommissioning, MemberState::Removed) | (MemberState::Active, MemberState::Active) => {
+            Ok(true)
+        }
+        (MemberState::Draining, MemberState::Draining) => Ok(status.leader != Some(id)),
+        (MemberState::Decommissioning, MemberState::Decommissioning) => Ok(false),
+        (_, other) => Err(failed(format!("node {} has become {} meanwhile", id.0, other.name()))),
+    }
+}
+
+fn json(value: &impl serde::Serialize) -> Result<String, StartError> {
+    Ok(serde_json::to_string_pretty(value).map_err(failed)? + "\n")
+}
+
+fn summary(status: &Status) -> String {
+    let voters: Vec<_> =
+        status.nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).collect();
+    let live = voters.iter().filter(|node| node.live == Some(true)).count();
+    let leader = status.leader.zip(status.term).map(|(id, term)| format!("node {}, term {term}", id.0));
+    let health = match leader {
+        Some(_) => format!("{live} live, {} more may fail", live.saturating_sub(voters.len() / 2 + 1)),
+        None => format!("{} have to run and reach each other", voters.len() / 2 + 1),
+    };
+    let (cluster, leader) = (status.cluster, leader.unwrap_or_else(|| "none".to_owned()));
+    let (nodes, voters) =
+        (status.nodes.iter().filter(|node| node.state != MemberState::Removed).count(), voters.len());
+    format!(
+        "cluster  {cluster}\nleader   {leader}\nnodes    {nodes}\nvoters   {voters}: {health}\nranges   {}\n",
+        status.ranges
+    )
+}
+
+pub(crate) fn table(nodes: &[NodeStatus]) -> String {
+    let head =
+        ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version"].map(str::to_owned);
+    let row = |node: &NodeStatus| {
+        [
+            node.id.0.to_string(),
+            node.address.clone(),
+            node.sql_address.clone(),
+            node.locality.to_string(),
+            node.state.name().to_owned(),
+            node.role.clone(),
+            node.live.map_or("?", |live| if live { "yes" } else { "no" }).to_owned(),
+            node.lag.map_or("?".to_owned(), |lag| lag.to_string()),
+            node.version.clone(),
+        ]
+        .map(|cell| if cell.is_empty() { "-".to_owned() } else { cell.escape_debug().to_string() })
+    };
+    let rows: Vec<_> = [head].into_iter().chain(nodes.iter().map(row)).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let line = |row: &[String; 9]| {
+        let cells = row.iter().enumerate().map(|(column, cell)| format!("{cell:<0$}  ", width(column)));
+        cells.collect::<String>().trim_end().to_owned() + "\n"
+    };
+    rows.iter().map(line).collect()
+}

@@ -1,0 +1,126 @@
+//! A visitor gets its session on this node: a new one, after its password, or the one that it had elsewhere.
+
+use super::connection::Connection;
+use super::line::Line;
+use super::listener::Shared;
+use super::startup::Startup;
+use super::tunnel::{Origin, Want, keepalive};
+use super::visit::Visitor;
+use super::{auth, encode};
+use crate::config;
+use crate::gate::Pass;
+use crate::role::Leading;
+use pgwire::messages::startup::Authentication;
+use sql::session::run::Login;
+use sql::session::{Session, SessionStart};
+use sql::settings::Source;
+use sql::shared::hub::{Client, Rank};
+use sql::{SqlError, SqlState};
+use std::io;
+use std::sync::Arc;
+
+/// Up to the client's first turn, within the time for that. `None`: there is no session to be.
+pub(super) async fn in_time(
+    visitor: Visitor,
+    shared: &Shared,
+    leading: &Arc<Leading>,
+    pass: &Pass,
+) -> io::Result<Option<Connection>> {
+    let connection = shared.while_unknown(pass, begin(visitor, shared, leading)).await?;
+    pass.is_known();
+    Ok(connection)
+}
+
+async fn begin(
+    mut visitor: Visitor,
+    shared: &Shared,
+    leading: &Arc<Leading>,
+) -> io::Result<Option<Connection>> {
+    let (origin, want) = (visitor.arrival.origin.clone(), visitor.arrival.want.clone());
+    let session = match &want {
+        Want::Cancel { pid, secret } => {
+            leading.sessions.cancel(*pid, secret);
+            return Ok(None);
+        }
+        Want::Resume(image) => resume(leading, &origin, image),
+        Want::Start(startup) => {
+            let login = log_in(&mut visitor, shared, leading, startup).await?;
+            login.and_then(|login| start(leading, &origin, startup, &login))
+        }
+    };
+    let session = match session {
+        Ok(session) => session,
+        Err(error) => return visitor.send_away(&error).await.map(|()| None),
+    };
+    session.handle().set_server(origin.own);
+    if origin.is_tls {
+        session.handle().set_encrypted();
+    }
+    let mut connection = Connection::new(visitor, session, leading.clone());
+    if let Want::Start(_) = want {
+        encode::authentication(&mut connection.out, &Authentication::Ok);
+        connection.greet().await?;
+    } else {
+        connection.go_on().await?;
+    }
+    Ok(Some(connection))
+}
+
+async fn log_in(
+    visitor: &mut Visitor,
+    shared: &Shared,
+    leading: &Leading,
+    startup: &Startup,
+) -> io::Result<Result<Login, SqlError>> {
+    if let Some(unknown) = &startup.unknown_options {
+        encode::negotiate_version(&mut visitor.out, unknown);
+    }
+    match needs_tls(&visitor.arrival.origin, shared) {
+        Some(error) => Ok(Err(error)),
+        None => auth::authenticate(visitor, shared, &leading.sql, startup).await,
+    }
+}
+
+fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -> Result<Session, SqlError> {
+    leading.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
+    let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
+    let mut session = Session::new(SessionStart {
+        node: leading.sql.clone(),
+        entry: leading.sessions.enter(Some(Client { address: origin.peer, rank }))?,
+        database: login.database,
+        database_name: Arc::from(startup.database.as_str()),
+        role: login.role,
+        role_name: Arc::from(startup.user.as_str()),
+        superuser: login.superuser,
+    });
+    for (name, value) in Line::of(keepalive(origin.keepalive)).settings() {
+        session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
+    }
+    session.apply_startup(&login.settings, &startup.settings)?;
+    Ok(session)
+}
+
+/// Whatever keeps it from going on, the client has to connect again.
+fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, SqlError> {
+    let image =
+        serde_json::from_str(image).map_err(|_| SqlError::internal("its image is of another version"));
+    let session =
+        image.and_then(|image| Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image));
+    session.map_err(|error| {
+        SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
+            .with_detail(format!("The session cannot go on there: {error}."))
+    })
+}
+
+/// Passwords and data leave the machine only encrypted.
+fn needs_tls(origin: &Origin, shared: &Shared) -> Option<SqlError> {
+    let must = shared.role.config.authentication == config::Authentication::Password
+        && !origin.peer.ip().is_loopback();
+    (must && !origin.is_tls).then(|| {
+        SqlError::new(
+            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+            format!("connections from {} must use TLS", origin.peer.ip()),
+        )
+        .with_hint("Connect with sslmode=require or stronger.")
+    })
+}

@@ -1,0 +1,102 @@
+//! A session and its lease: no answer leaves without a valid one, and when the lease goes the session moves on if it rests.
+//!
+//! A session *rests* from a ReadyForQuery outside a transaction to the client's next message. A relay is told each time, and
+//! gets the session's image whenever that has changed, so that it can do without a leader that dies.
+
+use super::auth::{flush, refuse};
+use super::connection::Connection;
+use super::socket::Socket;
+use super::tunnel::{Aside, Want, image_json};
+use super::visit::{LAST_WORD, lead_lost};
+use sql::shared::{Phase, SessionHandle};
+use std::io;
+use std::pin::pin;
+use tokio::io::AsyncWriteExt;
+
+/// What a connection knows of that.
+#[derive(Default)]
+pub(super) struct Rest {
+    pub(super) is_resting: bool,
+    /// The client has prepared the unnamed statement and has not run it yet: no image holds that.
+    awaits_execute: bool,
+    /// The version of the image that the relay has.
+    told: Option<u64>,
+}
+
+impl Rest {
+    /// The client has sent a message.
+    pub(super) fn wake(&mut self, kind: u8, body: &[u8]) {
+        self.is_resting = false;
+        match kind {
+            b'P' => self.awaits_execute |= body.first() == Some(&0),
+            b'E' | b'Q' => self.awaits_execute = false,
+            _ => {}
+        }
+    }
+}
+
+impl Connection {
+    /// ReadyForQuery stands in the output, or has been sent by another node.
+    pub(super) fn rest(&mut self) {
+        self.rest.is_resting = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
+        if !self.socket.is_relayed || !self.rest.is_resting {
+            return;
+        }
+        let version = self.session.image_version();
+        if self.rest.told.replace(version) != Some(version) {
+            Aside::Image(self.session.image().as_ref().and_then(image_json)).put(&mut self.out);
+        }
+        Aside::Rest(self.input.taken()).put(&mut self.out);
+    }
+
+    pub(super) fn has_to_go(&self) -> bool {
+        self.rest.is_resting && self.leading.is_leaving()
+    }
+
+    /// The session has to go. What its client wants of the next leader, if this node has to see to that.
+    pub(super) async fn go(&mut self) -> io::Result<Option<Want>> {
+        if !self.out.is_empty() {
+            self.send().await?;
+        }
+        let Some(image) = self.session.image().as_ref().and_then(image_json) else {
+            return last_word(&mut self.socket, &mut self.out).await.map(|()| None);
+        };
+        match self.socket.is_relayed {
+            true => leave(&mut self.socket).await.map(|()| None),
+            false => Ok(Some(Want::Resume(image))),
+        }
+    }
+}
+
+/// Tells a relay to look for the next leader. It closes first: a reset for what it has sent meanwhile could overtake this.
+pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
+    let mut out = vec![];
+    Aside::Leave.put(&mut out);
+    let said = async {
+        flush(socket, &mut out).await?;
+        tokio::io::copy(socket, &mut tokio::io::sink()).await
+    };
+    tokio::time::timeout(LAST_WORD, said).await?.map(drop)
+}
+
+async fn last_word(socket: &mut Socket, out: &mut Vec<u8>) -> io::Result<()> {
+    out.clear();
+    tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost())).await??;
+    socket.shutdown().await
+}
+
+/// Sends the output, once the lease says that no other node has served since it was read. A client that reads nothing keeps
+/// its session until that is terminated.
+pub(super) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
+    let aborted = |why| Err(io::Error::new(io::ErrorKind::ConnectionAborted, why));
+    if let Some(lease) = socket.lease.as_ref().filter(|lease| !lease.is_valid())
+        && !Box::pin(lease.confirmed()).await
+    {
+        Box::pin(last_word(socket, out)).await?;
+        return aborted("the lease is over");
+    }
+    match session.or_terminated(pin!(flush(socket, out))).await {
+        Some(sent) => sent,
+        None => aborted("terminated while the client read nothing"),
+    }
+}

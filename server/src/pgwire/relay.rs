@@ -1,0 +1,228 @@
+//! A client whose session runs on another node: its bytes go to the leader and back (`tunnel`).
+//!
+//! The relay keeps the session's image, and the client's last bytes. When the leader is lost while the session rests, or says
+//! that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the last one did
+//! not touch. Otherwise nobody knows what has become of them, and the connection ends.
+
+use super::input::Input;
+use super::line::Line;
+use super::sieve::{Sieve, Sifted};
+use super::tunnel::{Arrival, Aside, Want, keepalive, numbers};
+use super::visit::Visitor;
+use crate::gate::Pass;
+use cluster::net::Link;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// Bytes that are read at once.
+const READ_BYTES: usize = 32 << 10;
+/// Bytes that are kept after they were sent, at least: more than a client sends while a leader says that it goes.
+const KEPT_BYTES: usize = 256 << 10;
+
+/// Why a relay stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    ClientGone,
+    /// It has closed the connection, or cannot be heard.
+    LeaderGone,
+    /// The session rests, and this node is to end.
+    Rests,
+}
+
+/// What is to become of the client.
+pub(super) enum Parting {
+    /// Its session goes on at the next leader.
+    GoesOn,
+    /// It has to be told that its session is lost.
+    Lost,
+    /// It has been told, or cannot be.
+    Over,
+}
+
+/// See the module.
+pub(super) struct Relay<'v> {
+    visitor: &'v mut Visitor,
+    link: Link,
+    pass: &'v Pass,
+    buffer: Box<[u8]>,
+    up: Up,
+    sieve: Sieve,
+    /// For the client, of which it has got `told` bytes.
+    down: Vec<u8>,
+    told: usize,
+    session: Known,
+}
+
+/// The client's bytes.
+struct Up {
+    /// The last ones, from position `first` of the connection to the leader on; up to `sent` that has them.
+    bytes: Vec<u8>,
+    first: u64,
+    sent: usize,
+    client_has_closed: bool,
+}
+
+/// What the leader has said of the session.
+#[derive(Default)]
+struct Known {
+    has_spoken: bool,
+    /// Bytes of the client's that were answered when it came to rest; `None` since anything else was said.
+    rest: Option<u64>,
+    cannot_move: bool,
+    leaves: bool,
+    /// The last message for the client was an error: with nothing behind it, a fatal one.
+    has_failed: bool,
+}
+
+impl<'v> Relay<'v> {
+    /// The link has taken the arrival.
+    pub(super) fn new(visitor: &'v mut Visitor, link: Link, pass: &'v Pass) -> Relay<'v> {
+        let up = Up { bytes: visitor.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
+        let (buffer, session) = (vec![0; READ_BYTES].into(), Known { rest: Some(0), ..Known::default() });
+        Relay { visitor, link, pass, buffer, up, sieve: Sieve::default(), down: vec![], told: 0, session }
+    }
+
+    /// Whether the client waits for nothing.
+    pub(super) fn rests(&self) -> bool {
+        let has_logged_in = matches!(self.visitor.arrival.want, Want::Resume(_)) || self.session.cannot_move;
+        has_logged_in
+            && self.down.is_empty()
+            && self.session.rest == Some(self.up.first + self.up.bytes.len() as u64)
+    }
+
+    /// Carries bytes both ways; neither waits for the other. With `until_rest` it stops between two transactions.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, until_rest: bool) -> Poll<Stop> {
+        loop {
+            let down = self.poll_down(cx);
+            if until_rest && self.rests() {
+                return Poll::Ready(Stop::Rests);
+            }
+            match (down, self.poll_up(cx)) {
+                (Poll::Ready(Err(stop)), _) | (_, Poll::Ready(Err(stop))) => return Poll::Ready(stop),
+                (Poll::Pending, Poll::Pending) => return Poll::Pending,
+                _ => {}
+            }
+        }
+    }
+
+    /// One read from the leader, after the client has taken the one before.
+    fn poll_down(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
+        ready!(self.poll_tell(cx))?;
+        if self.session.leaves {
+            return Poll::Ready(Err(Stop::LeaderGone));
+        }
+        let mut read = ReadBuf::new(&mut self.buffer);
+        ready!(Pin::new(&mut self.link).poll_read(cx, &mut read)).map_err(|_| Stop::LeaderGone)?;
+        if read.filled().is_empty() {
+            return Poll::Ready(Err(Stop::LeaderGone));
+        }
+        let Relay { visitor, session, pass, .. } = self;
+        let hear = |sifted| session.hear(sifted, visitor, pass);
+        self.sieve.sift(read.filled(), &mut self.down, hear).map_err(|_| Stop::LeaderGone)?;
+        self.poll_tell(cx)
+    }
+
+    fn poll_tell(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
+        if !self.down.is_empty() {
+            let written = poll_write_all(&mut self.visitor.socket, cx, &self.down, &mut self.told);
+            ready!(written).map_err(|_| Stop::ClientGone)?;
+            self.down.clear();
+            self.told = 0;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// One read from the client, after the leader has taken the one before.
+    fn poll_up(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
+        let up = &mut self.up;
+        if !self.session.has_spoken || self.session.leaves {
+            return Poll::Pending;
+        }
+        // That the leader takes nothing any more shows when it is read; it may have said why.
+        let Ok(()) = ready!(poll_write_all(&mut self.link, cx, &up.bytes, &mut up.sent)) else {
+            return Poll::Pending;
+        };
+        if up.client_has_closed {
+            return Poll::Pending;
+        }
+        up.forget(self.session.rest);
+        let mut read = ReadBuf::new(&mut self.buffer);
+        ready!(Pin::new(&mut self.visitor.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
+        up.bytes.extend_from_slice(read.filled());
+        if read.filled().is_empty() {
+            // It may still wait for answers. Should the leader not take this in now, TCP's own end tells it.
+            up.client_has_closed = true;
+            if Pin::new(&mut self.link).poll_shutdown(cx).is_pending() {
+                return Poll::Ready(Err(Stop::ClientGone));
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// The leader is gone. What it has said and the client has not got yet stays in the visitor's output.
+    pub(super) fn part(self) -> Parting {
+        let Relay { visitor, up, session, down, told, sieve, .. } = self;
+        visitor.out = down[told..].to_vec();
+        let rest = session.rest.and_then(|rest| usize::try_from(rest.checked_sub(up.first)?).ok());
+        let untouched =
+            rest.filter(|rest| session.leaves || *rest == up.sent).and_then(|rest| up.bytes.get(rest..));
+        match untouched {
+            _ if up.client_has_closed || session.has_failed || !sieve.is_between_messages() => Parting::Over,
+            Some(bytes) if !session.cannot_move => {
+                visitor.input = Input::of(bytes);
+                Parting::GoesOn
+            }
+            _ => Parting::Lost,
+        }
+    }
+}
+
+impl Up {
+    /// Lets go of what has been answered, and of old bytes when there are many. All have been sent.
+    fn forget(&mut self, rest: Option<u64>) {
+        let answered = rest.map_or(0, |rest| usize::try_from(rest.saturating_sub(self.first)).unwrap_or(0));
+        let old = if self.bytes.len() > 2 * KEPT_BYTES { self.bytes.len() - KEPT_BYTES } else { 0 };
+        let gone = answered.max(old).min(self.sent);
+        self.bytes.drain(..gone);
+        self.first += gone as u64;
+        self.sent -= gone;
+    }
+}
+
+impl Known {
+    fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &Pass) {
+        self.has_spoken = true;
+        let Arrival { origin, want } = &mut visitor.arrival;
+        match sifted {
+            Sifted::Message(kind) => (self.rest, self.has_failed) = (None, kind == b'E'),
+            Sifted::Aside(Aside::Image(image)) => {
+                pass.is_known();
+                self.cannot_move = image.is_none();
+                image.into_iter().for_each(|image| *want = Want::Resume(image));
+            }
+            Sifted::Aside(Aside::Rest(answered)) => self.rest = Some(answered),
+            Sifted::Aside(Aside::Leave) => self.leaves = true,
+            Sifted::Aside(Aside::Keepalive(asked)) => {
+                Line::of(keepalive(origin.keepalive)).follow(visitor.socket.tcp(), asked);
+                origin.keepalive = numbers(asked);
+            }
+        }
+    }
+}
+
+fn poll_write_all(
+    to: &mut (impl AsyncWrite + Unpin),
+    cx: &mut Context<'_>,
+    bytes: &[u8],
+    written: &mut usize,
+) -> Poll<io::Result<()>> {
+    while *written < bytes.len() {
+        match ready!(Pin::new(&mut *to).poll_write(cx, &bytes[*written..]))? {
+            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+            more => *written += more,
+        }
+    }
+    Pin::new(to).poll_flush(cx)
+}

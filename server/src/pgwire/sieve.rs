@@ -1,0 +1,99 @@
+//! Takes the leader's own messages (`tunnel`) out of what it sends, however the bytes are cut. Those for the client pass as
+//! they come: a large row is never held whole.
+
+use super::tunnel::{Aside, LONGEST};
+use std::io;
+
+const HEADER: usize = 5;
+
+/// What has gone through.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Sifted {
+    /// The beginning of a message for the client.
+    Message(u8),
+    Aside(Aside),
+}
+
+#[derive(Default)]
+pub(super) struct Sieve {
+    /// Part of a header, or of one of the leader's own messages.
+    held: Vec<u8>,
+    /// Bytes that are left of a message for the client.
+    passing: usize,
+}
+
+impl Sieve {
+    /// Whether the client has got whole messages only.
+    pub(super) fn is_between_messages(&self) -> bool {
+        self.passing == 0
+    }
+
+    pub(super) fn sift(
+        &mut self,
+        mut bytes: &[u8],
+        out: &mut Vec<u8>,
+        mut seen: impl FnMut(Sifted),
+    ) -> io::Result<()> {
+        let malformed =
+            || io::Error::new(io::ErrorKind::InvalidData, "the leader has sent a malformed message");
+        loop {
+            let passed = bytes.split_off(..self.passing.min(bytes.len())).unwrap_or_default();
+            out.extend_from_slice(passed);
+            self.passing -= passed.len();
+            if !self.hold(&mut bytes, HEADER) {
+                return Ok(());
+            }
+            let [kind, a, b, c, d, ..] = self.held[..] else { return Err(malformed()) };
+            let body = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(malformed)?;
+            if !Aside::is_kind(kind) {
+                out.append(&mut self.held);
+                self.passing = body;
+                seen(Sifted::Message(kind));
+            } else if body > LONGEST {
+                return Err(malformed());
+            } else if self.hold(&mut bytes, HEADER + body) {
+                seen(Sifted::Aside(Aside::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?));
+                self.held.clear();
+            } else {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Whether so many bytes are held now.
+    fn hold(&mut self, bytes: &mut &[u8], wanted: usize) -> bool {
+        let more = wanted.saturating_sub(self.held.len()).min(bytes.len());
+        self.held.extend_from_slice(bytes.split_off(..more).unwrap_or_default());
+        self.held.len() >= wanted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tunnel::keepalive;
+    use super::*;
+
+    #[test]
+    fn the_client_gets_its_messages_alone_wherever_the_bytes_are_cut() {
+        let asides = || {
+            [
+                Aside::Image(Some("{}".into())),
+                Aside::Keepalive(keepalive([1, 2, 3, 4])),
+                Aside::Rest(7),
+                Aside::Leave,
+            ]
+        };
+        // A row that holds what looks like one of the leader's messages.
+        let for_client = b"D\0\0\0\x09\x03\0\0\0\x041\0\0\0\x04";
+        let mut bytes = for_client.to_vec();
+        asides().iter().for_each(|aside| aside.put(&mut bytes));
+        for size in 1..=bytes.len() {
+            let (mut sieve, mut out, mut seen) = (Sieve::default(), vec![], vec![]);
+            bytes.chunks(size).for_each(|chunk| sieve.sift(chunk, &mut out, |one| seen.push(one)).unwrap());
+            assert_eq!(out, for_client);
+            let messages = [Sifted::Message(b'D'), Sifted::Message(b'1')].into_iter();
+            assert_eq!(seen, messages.chain(asides().map(Sifted::Aside)).collect::<Vec<_>>());
+        }
+        assert!(Sieve::default().sift(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());
+    }
+}

@@ -1,0 +1,128 @@
+//! A client's connection between the node that took it (`relay`) and the leader.
+//!
+//! The relay sends an [`Arrival`] (length u32 BE, JSON), and when the leader has said anything, the client's bytes as they
+//! come. The leader sends what it would send to the client, and in between messages of types that PostgreSQL does not have:
+//!
+//! | type | body | meaning |
+//! |---|---|---|
+//! | 1 | the session's image as JSON, or nothing | what the session is from now on; nothing: it cannot move |
+//! | 2 | u64 BE | it rests: so many bytes of the client's are answered, and no transaction is open |
+//! | 3 | | this leader goes, and has touched nothing since the last rest, or since the arrival |
+//! | 4 | four i32 BE | the session's settings for TCP's probes |
+
+use super::encode::message;
+use super::startup::Startup;
+use serde::{Deserialize, Serialize};
+use sql::session::SessionImage;
+use sql::settings::Keepalive;
+use std::io;
+use std::net::SocketAddr;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+const IMAGE: u8 = 1;
+const REST: u8 = 2;
+const LEAVE: u8 = 3;
+const KEEPALIVE: u8 = 4;
+/// Of an arrival and of the leader's own messages: above the largest image in JSON.
+pub(super) const LONGEST: usize = 4 << 20;
+
+/// A client's connection as the node has it that took it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Origin {
+    pub(super) peer: SocketAddr,
+    pub(super) own: Option<SocketAddr>,
+    pub(super) is_tls: bool,
+    /// What a log-in over TLS can be bound to.
+    pub(super) certificate_hash: Option<Vec<u8>>,
+    /// As the socket has it: see `numbers`.
+    pub(super) keepalive: [i32; 4],
+}
+
+/// What a client comes for.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum Want {
+    Start(Startup),
+    /// The JSON of a `SessionImage`: a relay keeps it without reading it.
+    Resume(String),
+    Cancel {
+        pid: i32,
+        secret: Vec<u8>,
+    },
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Arrival {
+    pub(super) origin: Origin,
+    pub(super) want: Want,
+}
+
+impl Arrival {
+    pub(super) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+        let json = serde_json::to_vec(self)?;
+        to.write_all(&[&u32::try_from(json.len()).unwrap_or(u32::MAX).to_be_bytes(), &json[..]].concat())
+            .await?;
+        to.flush().await
+    }
+
+    pub(super) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Arrival> {
+        let length = from.read_u32().await? as usize;
+        let mut json = vec![0; length.min(2 * LONGEST)];
+        from.read_exact(&mut json).await?;
+        Ok(serde_json::from_slice(&json)?)
+    }
+}
+
+/// What the leader says to the relay.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Aside {
+    Image(Option<String>),
+    Rest(u64),
+    Leave,
+    Keepalive(Keepalive),
+}
+
+impl Aside {
+    pub(super) fn is_kind(kind: u8) -> bool {
+        (IMAGE..=KEEPALIVE).contains(&kind)
+    }
+
+    pub(super) fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Aside::Image(json) => {
+                message(out, IMAGE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
+            }
+            Aside::Rest(answered) => message(out, REST, |out| out.extend_from_slice(&answered.to_be_bytes())),
+            Aside::Leave => message(out, LEAVE, |_| {}),
+            Aside::Keepalive(asked) => {
+                message(out, KEEPALIVE, |out| {
+                    out.extend(numbers(*asked).iter().flat_map(|n| n.to_be_bytes()))
+                });
+            }
+        }
+    }
+
+    pub(super) fn read(kind: u8, body: &[u8]) -> Option<Aside> {
+        match kind {
+            IMAGE if body.is_empty() => Some(Aside::Image(None)),
+            IMAGE => Some(Aside::Image(Some(std::str::from_utf8(body).ok()?.to_owned()))),
+            REST => Some(Aside::Rest(u64::from_be_bytes(body.try_into().ok()?))),
+            LEAVE => Some(Aside::Leave),
+            _ => {
+                let numbers: &[[u8; 4]; 4] = body.as_chunks().0.try_into().ok()?;
+                Some(Aside::Keepalive(keepalive(numbers.map(i32::from_be_bytes))))
+            }
+        }
+    }
+}
+
+pub(super) fn image_json(image: &SessionImage) -> Option<String> {
+    serde_json::to_string(image).ok().filter(|json| json.len() <= LONGEST)
+}
+
+pub(super) fn numbers(keepalive: Keepalive) -> [i32; 4] {
+    [keepalive.idle, keepalive.interval, keepalive.count, keepalive.user_timeout]
+}
+
+pub(super) fn keepalive([idle, interval, count, user_timeout]: [i32; 4]) -> Keepalive {
+    Keepalive { idle, interval, count, user_timeout }
+}

@@ -1,0 +1,202 @@
+//! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
+//! lease does, if it rests then. In between the client waits.
+
+use super::input::Input;
+use super::listener::Shared;
+use super::relay::{Parting, Relay, Stop};
+use super::socket::Socket;
+use super::tunnel::{Arrival, Want};
+use super::{auth, login};
+use crate::gate::Pass;
+use crate::role::Serving;
+use cluster::{NodeId, Term};
+use sql::{SqlError, SqlState};
+use std::future::poll_fn;
+use std::io;
+use std::pin::pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// How long a client that has asked for something waits while no leader can be heard: several elections.
+const WITHOUT_LEADER: Duration = Duration::from_secs(3);
+/// How long it waits for one that can be heard and takes no sessions: above the time that a drain gives transactions.
+const UNSERVED: Duration = Duration::from_secs(15);
+/// Pause before the same leader is tried again.
+const TRY_AGAIN: Duration = Duration::from_millis(200);
+/// Time for a last message to a client that may read nothing.
+pub(super) const LAST_WORD: Duration = Duration::from_secs(1);
+
+/// A connection that has no session on this node.
+pub(super) struct Visitor {
+    pub(super) socket: Socket,
+    /// What the client has sent and nobody has touched.
+    pub(super) input: Input,
+    /// What it has yet to get.
+    pub(super) out: Vec<u8>,
+    pub(super) arrival: Arrival,
+}
+
+pub(super) fn lead_lost() -> SqlError {
+    SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
+        .with_detail(
+            "An open transaction is rolled back. A commit that was not answered may have happened or not.",
+        )
+        .with_hint("Connect again, to any node.")
+}
+
+pub(super) fn terminated() -> SqlError {
+    SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}
+
+impl Visitor {
+    /// Serves the client until it leaves or is sent away, on a thread of the network.
+    pub(super) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
+        let (mut serving, mut patience) = (shared.role.serving(), Patience::default());
+        loop {
+            auth::flush(&mut self.socket, &mut self.out).await?;
+            if shared.role.is_closing() {
+                return self.send_away(&terminated()).await;
+            }
+            let place = serving.borrow_and_update().clone();
+            let began = Instant::now();
+            match &place {
+                Serving::Here(leading) if !leading.is_leaving() => {
+                    let Some(connection) = login::in_time(self, shared, leading, pass).await? else {
+                        return Ok(());
+                    };
+                    let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
+                    (self, patience) = (moved, Patience::default());
+                    continue;
+                }
+                Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
+                    Some(Parting::Over) => return self.send_away_silently().await,
+                    Some(Parting::Lost) => return self.send_away(&lead_lost()).await,
+                    Some(Parting::GoesOn) if began.elapsed() > TRY_AGAIN => patience = Patience::default(),
+                    Some(Parting::GoesOn) | None => {}
+                },
+                Serving::Here(_) | Serving::Soon | Serving::Nobody => {}
+            }
+            let waits = !self.input.is_empty() || !matches!(self.arrival.want, Want::Resume(_));
+            let deadline = waits.then(|| patience.deadline(matches!(place, Serving::Nobody)));
+            drop(place);
+            tokio::select! {
+                _ = serving.changed() => {}
+                () = sleep(TRY_AGAIN) => {}
+                () = sleep_until(deadline.unwrap_or(began)), if waits => return self.give_up().await,
+                read = self.input.read(&mut self.socket), if !waits => if read? == 0 { return Ok(()) },
+            }
+        }
+    }
+
+    /// Until the leader or the client is gone. `None`: the leader was not reached.
+    async fn relay(
+        &mut self,
+        shared: &Shared,
+        (leader, term): (NodeId, Term),
+        pass: &Pass,
+    ) -> Option<Parting> {
+        let mut replaced = pin!(replaced(shared, term));
+        let mut link = tokio::select! {
+            link = shared.role.node.net.as_ref()?.client_link(leader) => link.ok()?,
+            () = &mut replaced => return None,
+        };
+        self.arrival.write(&mut link).await.ok()?;
+        if matches!(self.arrival.want, Want::Cancel { .. }) {
+            // The client takes the end of its connection for the answer.
+            drop(tokio::time::timeout(LAST_WORD, link.read_u8()).await);
+            return Some(Parting::Over);
+        }
+        let _counted = Counted::new(shared);
+        let (mut relay, mut closes, mut is_closing) =
+            (Relay::new(self, link, pass), pin!(shared.role.closes()), false);
+        let stop = poll_fn(|cx| {
+            is_closing = is_closing || closes.as_mut().poll(cx).is_ready();
+            match relay.poll(cx, is_closing) {
+                Poll::Pending if pass.poll_turned_out(cx).is_ready() => Poll::Ready(Stop::ClientGone),
+                Poll::Pending => replaced.as_mut().poll(cx).map(|()| Stop::LeaderGone),
+                stopped => stopped,
+            }
+        });
+        Some(match stop.await {
+            Stop::ClientGone => Parting::Over,
+            Stop::LeaderGone => relay.part(),
+            Stop::Rests => Parting::GoesOn,
+        })
+    }
+
+    async fn give_up(self) -> io::Result<()> {
+        let error = match self.arrival.want {
+            Want::Start(_) => {
+                SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node knows no leader of the cluster")
+            }
+            Want::Resume(_) => {
+                SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection: this node knows no leader")
+            }
+            Want::Cancel { .. } => return Ok(()),
+        };
+        self.send_away(
+            &error.with_hint("A majority of the voters has to run and reach each other. Try another node."),
+        )
+        .await
+    }
+
+    pub(super) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
+        tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error)).await?
+    }
+
+    async fn send_away_silently(mut self) -> io::Result<()> {
+        tokio::time::timeout(LAST_WORD, auth::flush(&mut self.socket, &mut self.out)).await?
+    }
+}
+
+/// Ends when another term has begun, or no leader has been heard for long.
+async fn replaced(shared: &Shared, term: Term) {
+    let mut serving = shared.role.serving();
+    loop {
+        let is_vacant = match *serving.borrow_and_update() {
+            Serving::At(_, now) if now == term => false,
+            Serving::Nobody => true,
+            _ => return,
+        };
+        tokio::select! {
+            Ok(()) = serving.changed() => {}
+            () = sleep(WITHOUT_LEADER), if is_vacant => return,
+            else => return,
+        }
+    }
+}
+
+/// Since when a client has been waiting.
+#[derive(Default)]
+struct Patience {
+    unserved: Option<Instant>,
+    without_leader: Option<Instant>,
+}
+
+impl Patience {
+    fn deadline(&mut self, is_vacant: bool) -> Instant {
+        let unserved = *self.unserved.get_or_insert_with(Instant::now) + UNSERVED;
+        self.without_leader = is_vacant.then(|| self.without_leader.unwrap_or_else(Instant::now));
+        self.without_leader.map_or(unserved, |since| unserved.min(since + WITHOUT_LEADER))
+    }
+}
+
+/// A relayed session, as the node counts them.
+struct Counted<'s>(&'s Shared);
+
+impl<'s> Counted<'s> {
+    fn new(shared: &'s Shared) -> Counted<'s> {
+        shared.relayed.fetch_add(1, Relaxed);
+        Counted(shared)
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.0.relayed.fetch_sub(1, Relaxed);
+    }
+}

@@ -1,0 +1,76 @@
+//! `phantomdb recover`: the directory of a stopped node becomes a cluster of its own, when a majority is lost for good.
+
+use crate::cli::Recover;
+use crate::node::{inbox, open_storage};
+use crate::start::{StartError, failed, print};
+use crate::store::Store;
+use cluster::driver::{Driver, Network, Parts, Recovery};
+use cluster::limits::REPLACE_AFTER;
+use cluster::net::Identity;
+use cluster::snapshot::Export;
+use cluster::transport::{Frame, Full, Pulse, Transport};
+use cluster::{NoHandler, NodeId, SystemEnv, Tso};
+use std::sync::Arc;
+use storage::engine::lsm::LsmOptions;
+use storage::vfs::{RealVfs, Vfs};
+
+/// Enough to replay a log.
+const ENGINE_BYTES: usize = 256 << 20;
+
+/// A driver that is never stepped says nothing.
+struct Offline;
+
+impl Transport for Offline {
+    fn pulse(&self, _: NodeId, _: Pulse) {}
+
+    fn send(&self, _: NodeId, _: Vec<Frame>) -> Result<(), Full> {
+        Err(Full)
+    }
+
+    fn send_snapshot(&self, _: NodeId, _: Export) {}
+}
+
+pub fn run(options: &Recover) -> Result<(), StartError> {
+    let dir = &options.data_dir;
+    let no_member =
+        || failed(format!("{} is not the data directory of a member of a cluster", dir.display()));
+    let node = Identity::of_directory(dir).map_err(failed)?.ok_or_else(no_member)?;
+    let _lock = RealVfs.lock(&dir.join("LOCK")).map_err(failed)?;
+    Store::open(dir).map_err(StartError)?;
+    let (engine, log) = open_storage(dir, &LsmOptions::within(ENGINE_BYTES)).map_err(StartError)?;
+    let env = Arc::new(SystemEnv::default());
+    let tso = Arc::new(Tso::new(env.clone(), Box::new(|| {})));
+    let network =
+        Some(Network { transport: Arc::new(Offline), inbox: inbox(dir), replace_after: REPLACE_AFTER });
+    let parts = Parts { node, engine, log, handler: Arc::new(NoHandler), env, tso, network, planted: None };
+    let driver = Driver::<()>::open(parts).map_err(failed)?;
+    print(&report(node, &driver.survey().map_err(failed)?));
+    if !options.accept_data_loss {
+        print(
+            "Nothing was changed. Run this on every node that is left, and add --accept-data-loss on the one that knows most.\n",
+        );
+        return Ok(());
+    }
+    driver.recover_alone().map_err(failed)?;
+    print(
+        "Done. Start this node, and let others join it with empty directories. Never start the removed ones again.\n",
+    );
+    Ok(())
+}
+
+fn report(node: NodeId, recovery: &Recovery) -> String {
+    let list = |ids: Vec<u64>| ids.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+    let voters = list(recovery.voters.iter().map(|id| id.0).collect());
+    let others = list(recovery.others.iter().map(|member| member.id.0).collect());
+    let millis = i64::try_from(recovery.known_until.millis()).unwrap_or(i64::MAX);
+    let until = jiff::Timestamp::from_millisecond(millis)
+        .map_or_else(|error| error.to_string(), |at| format!("{at:.0}"));
+    format!(
+        "node        {}, of the voters {voters}\n\
+         knows       commits up to about {until}, and {} entries in all\n\
+         may lose    commits that only other nodes had, which were acknowledged to their clients\n\
+         may gain    {} entries that it holds unconfirmed, whose clients may have got no answer\n\
+         removes     nodes {others}\n",
+        node.0, recovery.entries, recovery.uncertain_entries,
+    )
+}

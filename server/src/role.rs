@@ -1,0 +1,233 @@
+//! What runs on top of a node, by who has the lease: the upper half of the database (`leading`), or a reader for the node that
+//! has it (`following`). One task follows the seat, makes the one and drops the other, and tells everybody where clients are
+//! served. `view` is what SQL sees of the cluster.
+//!
+//! A leader that is to go, because it drains or its process ends, first lets its sessions come to rest and move, and then
+//! hands the lease over.
+
+mod following;
+mod leading;
+mod view;
+
+use crate::config::Config;
+use crate::node::Node;
+use cluster::members::MemberState;
+use cluster::{Leader, NodeId, Seat, Term};
+pub(crate) use following::Following;
+pub(crate) use leading::{DRAIN, Leading, until};
+use parking_lot::{Mutex, RwLock};
+use sql::shared::hub::Configured;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+
+/// How often a leader looks whether it has been told to go.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// Above what the hand-over of a lease takes.
+const HAND_OVER_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Where sessions run.
+#[derive(Clone)]
+pub(crate) enum Serving {
+    /// No leader can be heard.
+    Nobody,
+    /// This node has the lease, and takes no sessions yet or any more.
+    Soon,
+    Here(Arc<Leading>),
+    At(NodeId, Term),
+}
+
+/// See the module.
+pub(crate) struct Role {
+    pub(crate) node: Node,
+    pub(crate) config: Config,
+    /// What sessions show of the configuration.
+    configured: RwLock<Configured>,
+    serving: watch::Sender<Serving>,
+    following: RwLock<Option<Arc<Following>>>,
+    /// The process is to end.
+    closing: watch::Sender<bool>,
+    /// Rings when a session wants the configuration to be read again.
+    pub(crate) reload: Notify,
+    /// The password of `postgres`, when this process has made it.
+    pub(crate) password: Mutex<Option<String>>,
+    /// Statements that were run here for a leader, by readers that are gone.
+    earlier_reads: AtomicU64,
+}
+
+impl Role {
+    pub(crate) fn new(node: Node, config: Config, configured: Configured) -> Arc<Role> {
+        Arc::new(Role {
+            node,
+            config,
+            configured: RwLock::new(configured),
+            serving: watch::Sender::new(Serving::Nobody),
+            following: RwLock::default(),
+            closing: watch::Sender::new(false),
+            reload: Notify::new(),
+            password: Mutex::default(),
+            earlier_reads: AtomicU64::new(0),
+        })
+    }
+
+    pub(crate) fn serving(&self) -> watch::Receiver<Serving> {
+        self.serving.subscribe()
+    }
+
+    pub(crate) fn leading(&self) -> Option<Arc<Leading>> {
+        match &*self.serving.borrow() {
+            Serving::Here(leading) => Some(leading.clone()),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn following(&self) -> Option<Arc<Following>> {
+        self.following.read().clone()
+    }
+
+    pub(crate) fn follower_reads(&self) -> u64 {
+        self.earlier_reads.load(Relaxed) + self.following().map_or(0, |following| following.statements())
+    }
+
+    pub(crate) fn configure(&self, configured: Configured) {
+        self.configured.write().clone_from(&configured);
+        self.leading().inspect(|leading| leading.sessions.configure(configured));
+    }
+
+    /// Makes `run` return, when the sessions of this node have ended or moved.
+    pub(crate) fn close(&self) {
+        self.closing.send_replace(true);
+    }
+
+    pub(crate) fn is_closing(&self) -> bool {
+        *self.closing.borrow()
+    }
+
+    pub(crate) async fn closes(&self) {
+        drop(self.closing.subscribe().wait_for(|closing| *closing).await);
+    }
+
+    /// Whether an operator has told this node to take no clients and not to lead.
+    pub(crate) fn is_draining(&self) -> bool {
+        let cluster = &self.node.cluster;
+        cluster.members().all().get(&cluster.id()).is_some_and(|member| member.state != MemberState::Active)
+    }
+
+    /// Follows the seat until the process is to end. The error says why the node cannot go on.
+    pub(crate) async fn run(self: Arc<Role>) -> Result<(), String> {
+        while !self.is_closing() {
+            match self.node.cluster.leader() {
+                Some(leader) => self.lead(leader).await?,
+                None => self.follow().await,
+            }
+        }
+        Ok(())
+    }
+
+    /// Until this node gets the lease.
+    async fn follow(self: &Arc<Role>) {
+        let following = Following::start(self);
+        *self.following.write() = Some(following.clone());
+        tokio::select! {
+            () = self.tell_seat() => {}
+            () = self.closes() => {}
+        }
+        *self.following.write() = None;
+        self.earlier_reads.fetch_add(following.statements(), Relaxed);
+        following.stop().await;
+    }
+
+    /// Tells where the leader is, until it is here.
+    async fn tell_seat(&self) {
+        let mut seat = self.node.cluster.seat();
+        loop {
+            let serving = match &*seat.borrow_and_update() {
+                Seat::Here(lease) if !lease.is_over() => return,
+                Seat::Here(_) | Seat::Vacant => Serving::Nobody,
+                Seat::At(node, term) => Serving::At(*node, *term),
+            };
+            if let Serving::At(node, term) = serving {
+                tracing::info!(leader = node.0, term = term.0, "this node follows");
+            }
+            self.serving.send_replace(serving);
+            if seat.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// For one lease. Its upper half is made once: work that the first one had begun would meet the second one's.
+    async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
+        self.serving.send_replace(Serving::Soon);
+        let leading = match Leading::start(self, leader.clone()).await {
+            Ok(leading) => leading,
+            Err(error) if self.node.net.is_some() && hand_over(&leader).await => {
+                tracing::warn!(%error, "the lease has ended before this node served");
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        };
+        self.serve(&leading, &leader).await;
+        self.serving.send_replace(Serving::Nobody);
+        // The next lease need not wait for statements that take their time to notice.
+        let ended = tokio::spawn(leading.end());
+        if self.is_closing() {
+            ended.await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+
+    /// Until the lease is over, or the process is to end.
+    async fn serve(&self, leading: &Arc<Leading>, leader: &Leader) {
+        while !leader.lease().is_over() {
+            leading.stay();
+            self.serving.send_replace(Serving::Here(leading.clone()));
+            self.wait_for_reason_to_go(leading, leader).await;
+            if !leader.lease().is_over() && has_successor(leader) {
+                self.serving.send_replace(Serving::Soon);
+                leading.let_sessions_go().await;
+                hand_over(leader).await;
+            }
+            if self.is_closing() {
+                return;
+            }
+        }
+    }
+
+    async fn wait_for_reason_to_go(&self, leading: &Leading, leader: &Leader) {
+        let drains = async {
+            while !(self.is_draining() && has_successor(leader)) {
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        };
+        let reloads = async {
+            loop {
+                leading.sessions.reload_asked().await;
+                self.reload.notify_one();
+            }
+        };
+        tokio::select! {
+            () = drains, if self.node.net.is_some() => {}
+            () = leader.lease().ended() => {}
+            () = self.closes() => {}
+            () = reloads => {}
+        }
+    }
+}
+
+/// Whether another voter lives that has not been told to go.
+fn has_successor(leader: &Leader) -> bool {
+    let voters = leader.ranges().get(cluster::keys::META).map(|meta| meta.voters()).unwrap_or_default();
+    let is_active = |id| leader.members().get(id).is_some_and(|member| member.state == MemberState::Active);
+    leader.followers().iter().any(|(id, follower)| follower.is_live && voters.contains(id) && is_active(*id))
+}
+
+/// Whether this node is rid of the lease. When it is, its successor is named, or no longer waited for.
+async fn hand_over(leader: &Leader) -> bool {
+    leader.hand_over();
+    let mut seat = leader.seat();
+    let is_elsewhere = seat.wait_for(|seat| seat.term().is_some_and(|term| term != leader.lease().term()));
+    drop(tokio::time::timeout(HAND_OVER_PATIENCE, is_elsewhere).await);
+    leader.lease().is_over()
+}

@@ -1,0 +1,79 @@
+//! What a node has that does not lead: a replica that hears of all it applies, and a reader for the leader's statements.
+
+use super::Role;
+use super::view::sql_options;
+use cluster::RangeHandler;
+use cluster::net::Link;
+use futures::FutureExt;
+use sql::follower::Reader;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::engine::{RangeId, WriteBatch};
+use tokio_util::sync::CancellationToken;
+use txn::{Limits, Replica};
+
+/// How often garbage is given up that the leader has let go of.
+const TIDY_EVERY: Duration = Duration::from_secs(2);
+
+/// See the module.
+pub(crate) struct Following {
+    reader: Reader,
+    cluster: Arc<cluster::Node>,
+    stopped: CancellationToken,
+}
+
+struct Handler(Arc<Replica>);
+
+impl RangeHandler for Handler {
+    fn applied(&self, range: RangeId, _: u64, batch: &WriteBatch) {
+        self.0.applied(range, batch);
+    }
+
+    fn replaced(&self) {
+        self.0.replaced();
+    }
+}
+
+impl Following {
+    pub(super) fn start(role: &Role) -> Arc<Following> {
+        let (node, stopped) = (&role.node, CancellationToken::new());
+        // Every batch would have to be looked up in a cache of rows, for the sake of statements that mostly scan.
+        let replica =
+            Replica::new(node.cluster.engine().clone(), Limits { cache_bytes: 0, ..node.budget.txn.clone() });
+        node.cluster.set_handler(Arc::new(Handler(replica.clone())));
+        tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
+        Arc::new(Following {
+            reader: Reader::new(replica, sql_options(node)),
+            cluster: node.cluster.clone(),
+            stopped,
+        })
+    }
+
+    pub(super) fn statements(&self) -> u64 {
+        self.reader.statements()
+    }
+
+    /// Runs the statements that come over a link, on the runtime for work that takes long.
+    pub(crate) async fn serve(self: Arc<Following>, mut link: Link) {
+        let reach = |marks| self.cluster.reach(marks).map(|reached| reached.is_ok()).boxed();
+        if link.move_here().is_ok() {
+            self.stopped.run_until_cancelled(self.reader.serve(link, reach)).await;
+        }
+    }
+
+    /// Before another handler takes the replica's place: what that does not hear of, no statement may read.
+    pub(super) async fn stop(&self) {
+        self.stopped.cancel();
+        self.reader.stop().await;
+    }
+}
+
+async fn tidy(replica: Arc<Replica>) {
+    loop {
+        tokio::time::sleep(TIDY_EVERY).await;
+        let replica = replica.clone();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || replica.tidy()).await {
+            tracing::warn!(%error, "garbage collection");
+        }
+    }
+}

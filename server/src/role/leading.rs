@@ -1,0 +1,131 @@
+//! The upper half of the database for one lease: transactions, SQL, sessions, jobs and sagas. It is made from the replicated
+//! state alone, as after a restart, and nothing of it outlives the lease.
+
+use super::Role;
+use super::view::sql_options;
+use crate::caller::HttpCaller;
+use crate::config::Authentication;
+use crate::password;
+use cluster::{Leader, Lease, ProposeError};
+use sql::node::SqlNode;
+use sql::shared::Sessions;
+use sql::shared::hub::Places;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Duration;
+use txn::TxnDb;
+
+/// Time that open transactions get before the lease is handed over, and that sessions get to end after they were told to.
+pub(crate) const DRAIN: Duration = Duration::from_secs(5);
+/// Time that sessions get to end when the lease is about to be handed over without them.
+const LAST_CALL: Duration = Duration::from_secs(1);
+const DRAIN_POLL: Duration = Duration::from_millis(2);
+/// How often ranges are looked at for their size.
+const SPLIT_EVERY: Duration = Duration::from_secs(1);
+/// Process ids of a term begin at a multiple of this, away from those of sessions that come from the terms before.
+const PIDS_A_TERM: u64 = 1_000_000;
+
+/// See the module.
+pub(crate) struct Leading {
+    pub(crate) sql: Arc<SqlNode>,
+    pub(crate) sessions: Arc<Sessions>,
+    pub(crate) lease: Arc<Lease>,
+    is_leaving: AtomicBool,
+}
+
+impl Leading {
+    pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Leading>, String> {
+        let (config, lease) = (&role.config, leader.lease().clone());
+        let (own, limits) = (leader.clone(), role.node.budget.txn.clone());
+        let db =
+            tokio::task::spawn_blocking(move || TxnDb::new(own, limits)).await.map_err(|e| e.to_string())?;
+        let db = db.map_err(|e| format!("transactions: {e}"))?;
+        let sql = sql::start(db, sql_options(&role.node)).await.map_err(|e| format!("the catalog: {e}"))?;
+        let places = Places { all: config.max_connections, reserved: config.reserved_connections };
+        let sessions = Sessions::new(places, role.configured.read().clone());
+        if leader.has_network() {
+            let first = (lease.term().0 % (i32::MAX as u64 / PIDS_A_TERM)) * PIDS_A_TERM;
+            sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
+        }
+        let leading = Arc::new(Leading { sql, sessions, lease, is_leaving: AtomicBool::new(false) });
+        if let Err(error) = leading.complete(role).await {
+            leading.end().await;
+            return Err(error);
+        }
+        sql::saga_runner::start(
+            &leading.sql,
+            &leading.sessions,
+            Arc::new(HttpCaller::new(&config.saga_urls)),
+        );
+        if let Some(most) = config.range_size {
+            tokio::spawn(split_ranges(Arc::downgrade(&role.node.cluster), leader.lease().clone(), most));
+        }
+        Ok(leading)
+    }
+
+    /// What a first start has left to do.
+    async fn complete(&self, role: &Role) -> Result<(), String> {
+        // Only now does the directory hold a database: an earlier crash begins anew.
+        role.node.store.complete().map_err(|e| e.to_string())?;
+        if role.config.authentication == Authentication::Password
+            && let Some(made) = password::ensure(&self.sql, &self.sessions, &role.config.data_dir).await?
+        {
+            *role.password.lock() = Some(made);
+        }
+        Ok(())
+    }
+
+    /// Whether sessions are to move as soon as they rest.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.is_leaving.load(SeqCst) || self.lease.is_over()
+    }
+
+    pub(super) fn stay(&self) {
+        self.is_leaving.store(false, SeqCst);
+    }
+
+    /// Waits until every client has come to the end of its transaction, and has moved; ends those that take too long.
+    pub(super) async fn let_sessions_go(&self) {
+        self.is_leaving.store(true, SeqCst);
+        self.sessions.wake_all();
+        if !until(DRAIN, || self.sessions.clients() == 0 || self.lease.is_over()).await {
+            self.sessions.terminate_all();
+            until(LAST_CALL, || self.sessions.clients() == 0).await;
+        }
+    }
+
+    /// Ends the sessions that cannot move with 57P01, and stops what else runs.
+    pub(super) async fn end(self: Arc<Leading>) {
+        // Their sessions end with the others.
+        self.sql.sagas.close();
+        self.sessions.close();
+        self.sessions.terminate_all();
+        until(DRAIN, || self.sessions.is_empty()).await;
+        self.sql.stop().await;
+    }
+}
+
+/// Whether it has come true in time.
+pub(crate) async fn until(limit: Duration, is_true: impl Fn() -> bool) -> bool {
+    let end = tokio::time::Instant::now() + limit;
+    while !is_true() && tokio::time::Instant::now() < end {
+        tokio::time::sleep(DRAIN_POLL).await;
+    }
+    is_true()
+}
+
+/// Splits ranges that have grown beyond `most` bytes, until the lease is over.
+async fn split_ranges(node: std::sync::Weak<cluster::Node>, lease: Arc<Lease>, most: u64) {
+    loop {
+        tokio::time::sleep(SPLIT_EVERY).await;
+        let Some(leader) = node.upgrade().and_then(|node| node.leader()).filter(|_| !lease.is_over()) else {
+            return;
+        };
+        match leader.split_large(most).await {
+            Ok(_) => {}
+            Err(cluster::Error::ShuttingDown | cluster::Error::Propose(ProposeError::ShuttingDown)) => return,
+            Err(_) if lease.is_over() => return,
+            Err(error) => tracing::warn!(%error, "ranges that have grown too large were not split"),
+        }
+    }
+}

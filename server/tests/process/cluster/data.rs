@@ -1,0 +1,73 @@
+//! Every node has all of the data, however it came.
+
+use super::nodes::{Nodes, comes, metric};
+use crate::process::harness::value;
+
+const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "4MiB"];
+/// More than a transaction keeps in memory here.
+const LOAD: &str =
+    "INSERT INTO t SELECT k, k % 1000, repeat(md5(k::text), 10) FROM generate_series(1, 60000) k";
+const DIGEST: &str = "SELECT count(*) || md5(string_agg(k || ':' || v || pad, '' ORDER BY k)) FROM t";
+
+fn follower_reads(nodes: &Nodes) -> f64 {
+    nodes.running.values().map(|node| metric(node, "phantomdb_follower_reads_total ")).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_transaction_reaches_every_node_while_others_start() {
+    let mut nodes = Nodes::three(SMALL_RANGES).await;
+    let [leader, a, b] = nodes.parts().await;
+    let client = nodes.client(leader).await;
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY, v int, pad text); CREATE TEMP TABLE mine AS SELECT 7")
+        .await;
+    value(&client, &format!("BEGIN; {LOAD}")).await;
+    // A node that starts finds the rows of an open transaction and a temporary table, and must take neither for leftovers.
+    nodes.kill(a);
+    nodes.start(a);
+    nodes.start(4);
+    nodes.have_voters(&[1, 2, 3]).await;
+    assert_eq!(value(&client, "COMMIT; TABLE mine").await, "7");
+    assert!(metric(&nodes.running[&leader], "phantomdb_txn_spilled_bytes_total ") > 0.0);
+    let digest = value(&client, DIGEST).await;
+    assert!(digest.starts_with("60000"));
+    comes("a split", async || (metric(&nodes.running[&b], "phantomdb_ranges ") > 2.0).then_some(())).await;
+    value(&client, "SET phantom.read_from = follower").await;
+    let before = follower_reads(&nodes);
+    comes("a follower's answer", async || {
+        assert_eq!(value(&client, DIGEST).await, digest);
+        (follower_reads(&nodes) > before).then_some(())
+    })
+    .await;
+    for _ in 0..2 {
+        let leader = nodes.leader().await;
+        nodes.kill(leader);
+        assert_eq!(nodes.value(4, DIGEST).await, digest);
+        nodes.start(leader);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_read_the_last_commit_and_a_new_index_has_the_rows_of_all_nodes() {
+    let nodes = Nodes::three(SMALL_RANGES).await;
+    nodes.value(1, "CREATE TABLE t (k serial PRIMARY KEY, v int); INSERT INTO t (v) SELECT 0 FROM generate_series(1, 5000)").await;
+    let write_and_read = async |node: u64| {
+        let (writer, reader) = (nodes.client(node).await, nodes.client(node % 3 + 1).await);
+        value(&reader, "SET phantom.read_from = follower").await;
+        for rows in 1..=100 {
+            value(&writer, &format!("INSERT INTO t (v) VALUES ({node})")).await;
+            assert_eq!(
+                value(&reader, &format!("SELECT count(*) FROM t WHERE v = {node}")).await,
+                rows.to_string()
+            );
+        }
+    };
+    tokio::join!(
+        write_and_read(1),
+        write_and_read(2),
+        write_and_read(3),
+        nodes.value(2, "CREATE INDEX ON t (v)")
+    );
+    assert!(follower_reads(&nodes) > 0.0);
+    assert!(nodes.value(3, "EXPLAIN SELECT k FROM t WHERE v = 2").await.contains("t_v_idx"));
+    assert_eq!(nodes.value(3, "SELECT count(k) FROM t WHERE v = 2").await, "100");
+}

@@ -1,0 +1,65 @@
+//! Nodes come and go: the steps of docs/cluster.md.
+
+use super::nodes::{INSECURE, Nodes, run};
+use crate::process::harness::{Server, value};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
+    let mut nodes = Nodes::new(INSECURE);
+    let alone = Server::start(&nodes.dir(1), INSECURE);
+    value(&alone.client().await, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS k").await;
+    alone.stop();
+    (1..=3).for_each(|id| nodes.start(id));
+    nodes.have_voters(&[1, 2, 3]).await;
+    assert!(
+        nodes.operate(2, &["decommission", "1"]).unwrap_err().contains("fewer than 3 nodes would be left")
+    );
+    assert!(nodes.operate(2, &["drain", "9"]).unwrap_err().contains("node 9 is not a member"));
+    nodes.start(4);
+    assert_eq!(nodes.operate(1, &["decommission", "1"]).unwrap(), "node 1 is removed\n");
+    let mut removed = nodes.running.remove(&1).unwrap();
+    assert!(!removed.ends().success());
+    assert!(removed.log().contains("node 1 has been removed from its cluster"), "{}", removed.log());
+    nodes.have_voters(&[2, 3, 4]).await;
+    assert_eq!(nodes.value(4, "SELECT sum(k) FROM t").await, "500500");
+    let alone = run(&[
+        "start",
+        "--insecure",
+        "--sql-addr=127.0.0.1:0",
+        "--http-addr=127.0.0.1:0",
+        "--data-dir",
+        nodes.dir(1).to_str().unwrap(),
+    ]);
+    assert!(alone.unwrap_err().contains("is a member of a cluster"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spare_node_gets_the_vote_of_a_dead_one() {
+    let mut nodes = Nodes::three(&["--insecure", "--replace-after", "2s"]).await;
+    nodes.start(4);
+    nodes.value(4, "CREATE TABLE t AS SELECT 5").await;
+    nodes.kill(1);
+    nodes.have_voters(&[2, 3, 4]).await;
+    nodes.kill(2);
+    assert_eq!(nodes.value(3, "INSERT INTO t VALUES (6); SELECT count(*) FROM t").await, "2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_node_is_recovered_and_grows_again() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, a, last] = nodes.parts().await;
+    nodes.kill(a);
+    // This one has it, and may not have heard that it is committed.
+    nodes.value(leader, "CREATE TABLE t AS SELECT 5").await;
+    nodes.kill(leader);
+    let dir = nodes.dir(last).to_str().unwrap().to_owned();
+    assert!(run(&["recover", "--data-dir", &dir]).unwrap_err().contains("in use"));
+    nodes.kill(last);
+    let report = run(&["recover", "--data-dir", &dir]).unwrap();
+    assert!(report.contains("of the voters 1, 2, 3") && report.contains("Nothing was changed"), "{report}");
+    run(&["recover", "--data-dir", &dir, "--accept-data-loss"]).unwrap();
+    [last, 4, 5].into_iter().for_each(|id| nodes.start(id));
+    nodes.have_voters(&[last, 4, 5]).await;
+    nodes.kill(last);
+    assert_eq!(nodes.value(5, "TABLE t").await, "5");
+}

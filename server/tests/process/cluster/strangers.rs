@@ -1,0 +1,101 @@
+//! Who does not belong is refused with one line, and the others go on.
+
+use super::nodes::{INSECURE, Nodes, comes, rpc, run};
+use crate::process::harness::{Server, connect, value};
+use std::io::Write;
+use std::path::Path;
+use std::process::Command;
+
+const TOKEN: &str = "a token that is long enough";
+
+/// The last line of a node that does not start, or does not stay.
+fn refusal(dir: &Path, words: &[impl AsRef<str>]) -> String {
+    let own =
+        ["start", "--sql-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--data-dir", dir.to_str().unwrap()];
+    run(&own.into_iter().chain(words.iter().map(AsRef::as_ref)).collect::<Vec<_>>()).unwrap_err()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secure_cluster_takes_who_knows_its_token() {
+    let nodes = Nodes::three(&["--join-token", TOKEN]).await;
+    let (address, empty) = (rpc(&nodes.running[&2]), nodes.dir(9));
+    let join =
+        |more: &[&str]| refusal(&empty, &[&["--rpc-addr=127.0.0.1:0", "--join", &address], more].concat());
+    assert!(
+        join(&["--join-token", "another token that is long enough"])
+            .contains("the join token is wrong or missing")
+    );
+    assert!(join(&[]).contains("the join token is wrong or missing"));
+    assert!(join(&["--insecure"]).contains("one of the two runs with --insecure"));
+    assert!(run(&["node", "drain", "1", "--host", &address]).unwrap_err().contains("join token"));
+    assert!(
+        run(&["cluster", "status", "--host", &address, "--join-token", TOKEN])
+            .unwrap()
+            .contains("3 live, 1 more may fail")
+    );
+    for garbage in [
+        &b"GET / HTTP/1.1\r\n\r\n"[..],
+        b"PHANTOM\x09\x01\0\0\0\0\0\0\0\0",
+        b"PHANTOM\x01\x01\0\0\0\0\0\0\0\0\xff\xff\xff\xff\xff",
+    ] {
+        std::net::TcpStream::connect(&address).unwrap().write_all(garbage).unwrap();
+    }
+    let password = std::fs::read_to_string(nodes.dir(1).join("postgres-password")).unwrap();
+    for node in nodes.running.values() {
+        assert!(connect(node.login().password("wrong")).await.is_err());
+        assert_eq!(
+            value(
+                &connect(node.login().password(password.trim())).await.unwrap(),
+                "SELECT count(*) FROM pg_nodes"
+            )
+            .await,
+            "3"
+        );
+        // Bound to the certificate of the node that the client sees, whichever checks the password.
+        let login = format!(
+            "host=127.0.0.1 port={} user=postgres sslmode=require channel_binding=require",
+            node.sql.port()
+        );
+        let psql = Command::new("psql")
+            .env("PGPASSWORD", password.trim())
+            .args([&login, "-XAtc", "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"])
+            .output()
+            .unwrap();
+        assert_eq!(String::from_utf8_lossy(&psql.stdout), "t\n", "{}", String::from_utf8_lossy(&psql.stderr));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_copy_and_another_database_stay_out() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, node, _] = nodes.parts().await;
+    let announced = async |nodes: &Nodes| {
+        let is = async || {
+            std::fs::read_to_string(nodes.dir(node).join("NODE"))
+                .unwrap()
+                .contains("\"is_announced\": true")
+                .then_some(())
+        };
+        comes("its announcement", is).await;
+    };
+    announced(&nodes).await;
+    nodes.kill(node);
+    assert!(Command::new("cp").arg("-a").arg(nodes.dir(node)).arg(nodes.dir(8)).status().unwrap().success());
+    nodes.start(node);
+    announced(&nodes).await;
+    nodes.have_voters(&[1, 2, 3]).await;
+    nodes.kill(node);
+    for _ in 0..2 {
+        assert!(refusal(&nodes.dir(8), &nodes.words()).contains(&format!("an older copy of node {node}'s")));
+    }
+    Server::start(&nodes.dir(9), INSECURE).stop();
+    assert!(refusal(&nodes.dir(9), &nodes.words()).contains("holds a database of its own"));
+
+    // The first node of another cluster stays what it is, whomever it is told to join.
+    Server::start(&nodes.dir(9), &["--insecure", "--rpc-addr=127.0.0.1:0"]).stop();
+    let words = nodes.words();
+    let other = Server::start(&nodes.dir(9), &words.iter().map(String::as_str).collect::<Vec<_>>());
+    comes("its line", async || other.log().contains("which is another one").then_some(())).await;
+    assert_eq!(value(&other.client().await, "SELECT count(*) FROM pg_nodes").await, "1");
+    assert_eq!(nodes.value(leader, "SELECT count(*) FROM pg_nodes").await, "3");
+}
