@@ -119,6 +119,11 @@ impl Inbox {
         Ok(())
     }
 
+    /// Removes what has arrived, unless its installation has begun: the next start finishes that.
+    pub fn discard(&self) -> Result<()> {
+        if self.decided()?.is_none() { self.clear() } else { Ok(()) }
+    }
+
     /// From here on there is no way back.
     pub(crate) fn decide(&self, marks: &Marks) -> Result<()> {
         let mut bytes = encode_marks(marks);

@@ -118,7 +118,9 @@ impl Identity {
                 Some(Secrets { token, connector, acceptor })
             }
             (None, _) => {
-                return Err(io::Error::other("this node's cluster was founded with --insecure, and stays so"));
+                return Err(io::Error::other(
+                    "this node's cluster was founded with --insecure, and stays so",
+                ));
             }
             (Some(_), _) => {
                 return Err(io::Error::other("this node's cluster is secure: it cannot run with --insecure"));
