@@ -1,0 +1,204 @@
+//! Storms: faults begin at random, overlap, and end by themselves or with the storm.
+
+use cluster::NodeId;
+use cluster::driver::Event;
+use storage::vfs::Faults;
+
+use crate::host::Ending;
+use crate::net::Weather;
+use crate::operator::{LEAST_NODES, MOST_NODES};
+use crate::report::Tally;
+use crate::world::{Due, MS, SECOND, Verdict, World};
+
+const HOUR_MILLIS: u64 = 3_600_000;
+
+pub(crate) enum Fault {
+    /// One of the storm that ends then.
+    Next {
+        storm_until: u64,
+    },
+    Reconnect(Vec<(NodeId, NodeId)>),
+    Calm,
+    Room(NodeId),
+}
+
+impl World {
+    pub(crate) fn storm(&mut self, micros: u64) -> Verdict {
+        self.storm_until = self.now + micros;
+        self.after(0, Due::Fault(Fault::Next { storm_until: self.storm_until }));
+        self.run_for(micros)
+    }
+
+    /// Ends every fault. Clocks go on drifting, and nodes that are gone for good stay so.
+    pub(crate) fn heal(&mut self) {
+        self.tell(format_args!("all heals"));
+        self.net.cut.clear();
+        self.net.weather = Weather::default();
+        for node in self.nodes() {
+            let host = self.host(node);
+            (host.stalled_until, host.down_until) = (0, 0);
+            host.set_faults(|faults| *faults = Faults::default());
+            host.process.iter_mut().for_each(|process| process.paused_until = 0);
+            self.after(0, Due::Start(node));
+        }
+    }
+
+    pub(crate) fn strike(&mut self, fault: Fault) -> Verdict {
+        match fault {
+            Fault::Next { storm_until } if self.now < storm_until => {
+                let longest = if self.chance(40) { 60 * MS } else { 1100 * MS };
+                self.within(100..longest, Due::Fault(fault));
+                return self.any_fault();
+            }
+            Fault::Next { .. } => {}
+            Fault::Reconnect(links) => self.net.cut.retain(|link| !links.contains(link)),
+            Fault::Calm => self.net.weather = Weather::default(),
+            Fault::Room(node) => self.host(node).set_faults(|faults| faults.space = None),
+        }
+        Ok(())
+    }
+
+    /// Those that are not gone for good.
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
+        self.hosts.iter().filter(|(_, host)| host.down_until != u64::MAX).map(|(node, _)| *node).collect()
+    }
+
+    fn any_fault(&mut self) -> Verdict {
+        let anybody = self.pick(&self.nodes()).expect("a majority stays");
+        let leads = |process: &&crate::host::Process| !process.driver.leads().is_empty();
+        let leaders: Vec<NodeId> = self.processes().filter(leads).map(|process| process.pid.node).collect();
+        let node = self.pick(&leaders).filter(|_| self.chance(40)).unwrap_or(anybody);
+        let longest = self.pick(&[50 * MS, 700 * MS, 2 * SECOND, 5 * SECOND]).expect("there are some");
+        let (lasts, kind) = (self.random(MS..longest), self.random(0..100));
+        self.tell(format_args!("fault {kind} at node {} for {} ms", node.0, lasts / MS));
+        match kind {
+            0..8 => self.turn_weather(lasts),
+            8..14 => self.partition(node, lasts),
+            14..19 => self.partition_one_way(node, lasts),
+            19..23 => self.ring(lasts),
+            23..28 => self.pause(node, lasts),
+            28..34 => self.drift(node),
+            34..37 => self.jump(node),
+            37..42 => self.stall_disk(node, lasts),
+            42..49 => self.fill_disk(node, lasts),
+            49..54 => self.cut_power_soon(node),
+            54..58 => return self.end(node, Ending::Kill, lasts),
+            58..61 => return self.end(node, Ending::Clean, lasts),
+            61..65 => return self.end(node, Ending::PowerCut, lasts),
+            65..67 => return self.cut_all(),
+            67..69 => return self.restart_around(node, lasts),
+            69..73 => return self.hand_over(node),
+            73..78 => return self.split(),
+            78..88 => return self.change_member(),
+            88..91 => self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize,
+            91..97 => return self.lose_voter(),
+            _ => return self.audit_all(),
+        }
+        Ok(())
+    }
+
+    fn turn_weather(&mut self, lasts: u64) {
+        let [dropped, delayed, reordered, repeated] =
+            [40, 10, 30, 30].map(|most| if self.chance(60) { self.random(1..most) } else { 0 });
+        self.net.weather = Weather { dropped, delayed, reordered, repeated };
+        self.after(lasts + SECOND, Due::Fault(Fault::Calm));
+    }
+
+    /// Cuts the links for which `is_cut` holds.
+    pub(crate) fn cut(&mut self, lasts: u64, is_cut: impl Fn(NodeId, NodeId) -> bool) {
+        let nodes = self.nodes();
+        let links = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
+        let links: Vec<_> = links.filter(|(from, to)| from != to && is_cut(*from, *to)).collect();
+        self.net.cut.extend(&links);
+        self.after(lasts, Due::Fault(Fault::Reconnect(links)));
+    }
+
+    fn side_of(&mut self, node: NodeId) -> Vec<NodeId> {
+        self.nodes().into_iter().filter(|other| *other == node || self.chance(20)).collect()
+    }
+
+    fn partition(&mut self, node: NodeId, lasts: u64) {
+        let side = self.side_of(node);
+        self.count(Tally::WholePartition);
+        self.cut(lasts, |from, to| side.contains(&from) != side.contains(&to));
+    }
+
+    fn partition_one_way(&mut self, node: NodeId, lasts: u64) {
+        let (side, is_mute) = (self.side_of(node), self.chance(50));
+        self.count(Tally::OneWayPartition);
+        self.cut(lasts, |from, to| side.contains(&from) == is_mute && side.contains(&to) != is_mute);
+    }
+
+    /// Each node hears its two neighbours only; of three, one is the bridge between the others.
+    fn ring(&mut self, lasts: u64) {
+        let mut order = self.nodes();
+        rand::seq::SliceRandom::shuffle(&mut order[..], &mut self.rng);
+        let place = |node| order.iter().position(|other| *other == node).unwrap_or(0);
+        let closes = |apart| order.len() > 3 && apart == order.len() - 1;
+        self.count(Tally::RingPartition);
+        self.cut(lasts, |from, to| {
+            place(from).abs_diff(place(to)) > 1 && !closes(place(from).abs_diff(place(to)))
+        });
+    }
+
+    pub(crate) fn pause(&mut self, node: NodeId, lasts: u64) {
+        let until = self.now + lasts;
+        let Some(process) = &mut self.host(node).process else { return };
+        process.paused_until = until;
+        self.count(Tally::Pause);
+    }
+
+    /// Mostly to the very edge of what is allowed.
+    fn drift(&mut self, node: NodeId) {
+        let most = self.setup.drift;
+        let any = self.random(1000 - most..1000 + most + 1);
+        self.host(node).rate = self.pick(&[1000 - most, 1000 + most, any]).expect("there are some");
+        self.count(Tally::Drift);
+    }
+
+    fn jump(&mut self, node: NodeId) {
+        let millis = self.random(0..2 * HOUR_MILLIS).cast_signed() - HOUR_MILLIS.cast_signed();
+        self.host(node).jump(millis);
+        self.count(Tally::WallClockJump);
+    }
+
+    pub(crate) fn stall_disk(&mut self, node: NodeId, lasts: u64) {
+        self.host(node).stalled_until = self.now + lasts;
+        self.count(Tally::DiskStall);
+    }
+
+    /// What the log has reserved is still its own; what it frees, somebody else takes.
+    pub(crate) fn fill_disk(&mut self, node: NodeId, lasts: u64) {
+        let space = if self.chance(50) { self.host(node).vfs.used() } else { 0 };
+        self.host(node).set_faults(|faults| faults.space = Some(space));
+        self.count(Tally::DiskFull);
+        self.after(lasts + SECOND, Due::Fault(Fault::Room(node)));
+    }
+
+    /// Also in the start of a node that is down.
+    fn cut_power_soon(&mut self, node: NodeId) {
+        let at = self.host(node).vfs.ops() + self.random(0..12);
+        self.host(node).set_faults(|faults| faults.crash_at = Some(at));
+    }
+
+    fn cut_all(&mut self) -> Verdict {
+        self.count(Tally::PowerCutOfAll);
+        self.nodes().into_iter().try_for_each(|node| {
+            let down_for = self.random(MS..400 * MS);
+            self.end(node, Ending::PowerCut, down_for)
+        })
+    }
+
+    /// A node is cut off, and all that have promised it anything are back at once from a crash.
+    fn restart_around(&mut self, node: NodeId, lasts: u64) -> Verdict {
+        self.cut(lasts, |from, to| from == node || to == node);
+        let mut others = self.nodes().into_iter().filter(|other| *other != node);
+        others.try_for_each(|other| self.end(other, Ending::Kill, MS))
+    }
+
+    fn hand_over(&mut self, node: NodeId) -> Verdict {
+        let Some(leader) = self.leader().map(|leader| leader.pid) else { return self.audit(node) };
+        self.count(Tally::HandOver);
+        self.post(leader, Event::HandOver)
+    }
+}

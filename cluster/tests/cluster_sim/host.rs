@@ -1,0 +1,293 @@
+//! A machine with its disk and its clock, and the process on it: how that starts and how it ends.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Duration;
+
+use cluster::driver::{Driver, Event, Network, Parts, Step};
+use cluster::snapshot::{Inbox, Marks};
+use cluster::{Error, Lease, NodeId, RangeHandler, Seat, Tso};
+use parking_lot::Mutex;
+use storage::engine::mem::MemEngine;
+use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
+use storage::log::{LogOptions, RaftLog};
+use storage::vfs::{Faults, SimVfs};
+
+use crate::clock::Clock;
+use crate::net::Wire;
+use crate::report::Tally;
+use crate::world::{Due, MS, Pid, Verdict, World};
+
+/// Small, so that logs are cut and followers need snapshots.
+const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
+const REPLACE_AFTER: Duration = Duration::from_secs(3);
+
+/// Who waits for the loop.
+pub(crate) enum Waiter {
+    Command(u64),
+    Split {
+        parent: RangeId,
+        version: u64,
+        child: RangeId,
+    },
+    Member(Tally),
+    /// With the commands that were acknowledged when the marks were taken.
+    Reach(Marks, Vec<u64>),
+    Install {
+        from: Pid,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Clean,
+    Kill,
+    PowerCut,
+}
+
+pub(crate) struct Host {
+    pub(crate) vfs: SimVfs,
+    pub(crate) engine: Arc<AnyEngine>,
+    mem: MemEngine,
+    pub(crate) process: Option<Process>,
+    starts: u64,
+    /// It is not started before then; `u64::MAX`: never again.
+    pub(crate) down_until: u64,
+    pub(crate) faults: Faults,
+    pub(crate) stalled_until: u64,
+    pub(crate) sync_micros: u64,
+    /// Its clock's microseconds in a true millisecond.
+    pub(crate) rate: u64,
+    /// Thousandths of a microsecond that its clock has not been given yet.
+    owed: u64,
+    wall_offset_millis: i64,
+}
+
+pub(crate) struct Process {
+    pub(crate) pid: Pid,
+    pub(crate) driver: Driver<Waiter>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) tso: Arc<Tso>,
+    pub(crate) wire: Arc<Wire>,
+    pub(crate) upwards: Arc<Upwards>,
+    /// The last one that it has had.
+    pub(crate) lease: Option<Arc<Lease>>,
+    pub(crate) mailbox: Vec<Event<Waiter>>,
+    /// The last step of the turn that the loop is in.
+    pub(crate) turn: Option<Step>,
+    pub(crate) paused_until: u64,
+    pub(crate) is_importing: bool,
+    pub(crate) quiet_ticks: u32,
+}
+
+/// Notes what the driver and the oracle say to the layers above.
+#[derive(Default)]
+pub(crate) struct Upwards {
+    pub(crate) applied: Mutex<Vec<(RangeId, u64, WriteBatch)>>,
+    pub(crate) wants_limit: AtomicBool,
+    pub(crate) is_installing: AtomicBool,
+}
+
+impl RangeHandler for Upwards {
+    fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
+        self.applied.lock().push((range, index, batch.clone()));
+    }
+
+    fn replaced(&self) {
+        self.is_installing.store(true, SeqCst);
+    }
+}
+
+impl Host {
+    pub(crate) fn pass(&mut self, micros: u64) {
+        let Some(process) = &self.process else { return };
+        self.owed += micros * self.rate;
+        process.clock.pass(self.owed / 1000);
+        self.owed %= 1000;
+    }
+
+    pub(crate) fn jump(&mut self, millis: i64) {
+        self.wall_offset_millis += millis;
+        self.process.iter().for_each(|process| process.clock.jump(millis));
+    }
+
+    pub(crate) fn set_faults(&mut self, change: impl FnOnce(&mut Faults)) {
+        change(&mut self.faults);
+        self.vfs.set_faults(self.faults);
+    }
+
+    pub(crate) fn inbox(&self) -> Inbox {
+        Inbox { vfs: Arc::new(self.vfs.clone()), dir: "/inbox".into() }
+    }
+
+    pub(crate) fn marks(&self) -> Marks {
+        self.engine.ranges().expect("memory does not fail")
+    }
+
+    /// Makes the engine durable, and answers how far.
+    pub(crate) fn checkpoint(&self) -> Vec<(RangeId, u64)> {
+        self.engine.checkpoint().expect("memory does not fail");
+        self.marks().into_iter().map(|(range, state)| (range, state.applied)).collect()
+    }
+
+    /// Whether a fault that was put in explains an error.
+    fn excuses(&self, error: &Error) -> bool {
+        let is_full = matches!(error, Error::Storage(storage::Error::DiskFull { .. }));
+        self.vfs.crashed() || self.faults.read_eio_at.is_some() || is_full && self.faults.space.is_some()
+    }
+}
+
+impl World {
+    pub(crate) fn add_host(&mut self, node: NodeId) {
+        let mem = MemEngine::new();
+        let slowest = if self.chance(20) { 15 * MS } else { 2 * MS };
+        let host = Host {
+            vfs: SimVfs::new(self.random(0..u64::MAX)),
+            engine: Arc::new(AnyEngine::from(mem.clone())),
+            mem,
+            process: None,
+            starts: 0,
+            down_until: 0,
+            faults: Faults::default(),
+            stalled_until: 0,
+            sync_micros: self.random(200..slowest),
+            rate: 1000,
+            owed: 0,
+            wall_offset_millis: 0,
+        };
+        self.hosts.insert(node, host);
+        self.after(0, Due::Start(node));
+    }
+
+    pub(crate) fn start(&mut self, node: NodeId) -> Verdict {
+        if self.host(node).process.is_some() || self.host(node).down_until > self.now {
+            return Ok(());
+        }
+        self.tell(format_args!("node {} starts", node.0));
+        match self.open(node) {
+            Ok(process) => {
+                self.after(0, Due::Tick(process.pid));
+                self.host(node).process = Some(process);
+                self.audit(node)
+            }
+            Err(error) => self.fail(node, &error),
+        }
+    }
+
+    /// As with a real process, the monotonic clock begins at zero.
+    pub(crate) fn open(&mut self, node: NodeId) -> Result<Process, Error> {
+        let (planted, millis) = (self.setup.planted, (self.now / MS).cast_signed());
+        let host = self.host(node);
+        let (clock, wire) = (Arc::new(Clock::new()), Arc::new(Wire::default()));
+        clock.jump(millis + host.wall_offset_millis);
+        let upwards = Arc::new(Upwards::default());
+        let bell = upwards.clone();
+        let tso = Arc::new(Tso::new(clock.clone(), Box::new(move || bell.wants_limit.store(true, SeqCst))));
+        let driver = Driver::open(Parts {
+            node,
+            engine: host.engine.clone(),
+            log: RaftLog::open(Arc::new(host.vfs.clone()), Path::new("/log"), LOG)?,
+            handler: upwards.clone(),
+            env: clock.clone(),
+            tso: tso.clone(),
+            network: Some(Network {
+                transport: wire.clone(),
+                inbox: host.inbox(),
+                replace_after: REPLACE_AFTER,
+            }),
+            planted,
+        })?;
+        host.starts += 1;
+        Ok(Process {
+            pid: Pid { node, start: host.starts },
+            driver,
+            clock,
+            tso,
+            wire,
+            upwards,
+            lease: None,
+            mailbox: vec![],
+            turn: None,
+            paused_until: 0,
+            is_importing: false,
+            quiet_ticks: 0,
+        })
+    }
+
+    /// The process ends over an error that was put in; any other is a fault of the machine.
+    pub(crate) fn fail(&mut self, node: NodeId, error: &Error) -> Verdict {
+        if !self.host(node).excuses(error) {
+            return Err(format!("node {} stopped without a fault: {error}", node.0));
+        }
+        let down_for = self.random(MS..600 * MS);
+        self.end(node, Ending::Kill, down_for)
+    }
+
+    /// Ends the process, if there is one, and starts the next one after a while.
+    pub(crate) fn end(&mut self, node: NodeId, mut ending: Ending, down_for: u64) -> Verdict {
+        if ending == Ending::Clean && !self.finish(node)? {
+            ending = Ending::Kill;
+        }
+        if self.host(node).vfs.crashed() {
+            self.count(Tally::CutAtDiskOperation);
+            ending = Ending::PowerCut;
+        }
+        self.tell(format_args!("node {} ends: {ending:?}, for {} ms", node.0, down_for / MS));
+        if let Some(process) = self.host(node).process.take() {
+            self.count_end(&process, ending);
+        }
+        // An engine may have made any prefix of its batches durable by itself.
+        let (has_flushed, until) = (self.chance(30), self.now.saturating_add(down_for));
+        let host = self.host(node);
+        if has_flushed {
+            host.checkpoint();
+        }
+        host.mem.crash();
+        if ending == Ending::PowerCut {
+            host.vfs = host.vfs.power_cut();
+        }
+        host.set_faults(|faults| *faults = Faults { space: faults.space, ..Faults::default() });
+        host.down_until = host.down_until.max(until);
+        if until != u64::MAX {
+            self.after(down_for, Due::Start(node));
+        }
+        Ok(())
+    }
+
+    fn count_end(&mut self, process: &Process, ending: Ending) {
+        let has_promised = matches!(*process.driver.shared().liveness.seat().borrow(), Seat::At(..));
+        let seen = [
+            (ending == Ending::Clean, Tally::CleanStop),
+            (ending == Ending::Kill, Tally::Kill),
+            (ending == Ending::PowerCut, Tally::PowerCut),
+            (process.turn == Some(Step::Appended), Tally::CutBeforeSync),
+            (has_promised, Tally::CrashInPromise),
+            (process.upwards.is_installing.load(SeqCst), Tally::CrashInInstall),
+        ];
+        seen.into_iter().filter(|(is, _)| *is).for_each(|(_, what)| self.count(what));
+    }
+
+    /// What the loop does at a clean end; `false`: it is in no state to.
+    fn finish(&mut self, node: NodeId) -> Verdict<bool> {
+        let host = self.host(node);
+        let durable = host.checkpoint();
+        let Some(process) = host.process.as_mut().filter(|process| process.turn.is_none()) else {
+            return Ok(false);
+        };
+        let (pid, driver) = (process.pid, &mut process.driver);
+        driver.leave();
+        let finished = driver.flush().and_then(|()| {
+            driver.step(Event::Durable(durable));
+            while driver.advance()? != Step::Idle {}
+            driver.seal()
+        });
+        self.observe(pid)?;
+        match finished {
+            Err(error) if !self.host(node).excuses(&error) => {
+                Err(format!("node {} did not end: {error}", node.0))
+            }
+            finished => Ok(finished.is_ok()),
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! What has been proposed, answered and applied anywhere; and what must hold of it.
+//!
+//! Each command leaves a receipt that nothing overwrites, in one space of the engine, and writes or deletes one of a few
+//! slots in the other. So an engine shows which commands it has applied, also those that came by a replay or a snapshot.
+
+use std::collections::BTreeMap;
+
+use cluster::{NodeId, ProposeError, Route, Term};
+use storage::Ts;
+use storage::engine::{AnySnapshot, Op, RangeId, ReadMode, Snapshot as _, Space, WriteBatch};
+
+use crate::world::Verdict;
+
+pub(crate) const SLOTS: u64 = 6;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Open,
+    /// Some engine has held it.
+    Applied,
+    Acknowledged {
+        index: u64,
+    },
+    Refused(ProposeError),
+    /// A later lease has begun to serve without it.
+    Overtaken,
+}
+
+pub(crate) struct Command {
+    pub(crate) route: Route,
+    pub(crate) term: Term,
+    pub(crate) proposed_at: u64,
+    pub(crate) fate: Fate,
+}
+
+#[derive(Default)]
+pub(crate) struct Ledger {
+    /// By id.
+    pub(crate) commands: Vec<Command>,
+    /// The acknowledged command with the highest id, of each range.
+    pub(crate) newest: BTreeMap<RangeId, u64>,
+    /// By parent and the version that it had: the index of the split, and the new range.
+    pub(crate) splits: BTreeMap<(RangeId, u64), (u64, RangeId)>,
+    /// The floors of the leases that have been valid.
+    pub(crate) floors: BTreeMap<Term, Ts>,
+    /// The newest timestamp given out under each lease.
+    given: BTreeMap<Term, Ts>,
+    leaders: BTreeMap<(RangeId, u64), NodeId>,
+    /// Hashes by range and index: of the batch there, and of the state behind it.
+    batches: BTreeMap<(RangeId, u64), u32>,
+    states: BTreeMap<(RangeId, u64), u32>,
+    /// The longest row of receipts that an engine has shown.
+    receipts: BTreeMap<RangeId, Vec<u64>>,
+}
+
+pub(crate) fn key(range: RangeId, number: u64) -> Vec<u8> {
+    [&[3][..], &range.0.to_be_bytes(), &number.to_be_bytes()].concat()
+}
+
+pub(crate) fn id_of(receipt: &[u8]) -> u64 {
+    u64::from_be_bytes(*receipt.last_chunk().expect("a receipt ends with an id"))
+}
+
+impl Ledger {
+    /// A new command, which writes `bytes` to a slot or deletes it.
+    pub(crate) fn propose(&mut self, command: Command, bytes: Option<usize>) -> (u64, WriteBatch) {
+        let (id, range, mut batch) = (self.commands.len() as u64, command.route.range, WriteBatch::new());
+        let is_late = self.serving().is_some_and(|newest| command.term < newest);
+        self.commands.push(Command { fate: if is_late { Fate::Overtaken } else { Fate::Open }, ..command });
+        batch.put(Space::Intent, &key(range, id), &[]);
+        let mut slot = key(range, id % SLOTS);
+        storage::mvcc::push_suffix(&mut slot, Ts::ZERO);
+        match bytes {
+            Some(bytes) => batch.put(Space::Data, &slot, &id.to_be_bytes().repeat(1 + bytes / 8)),
+            None => batch.delete(Space::Data, &slot),
+        }
+        (id, batch)
+    }
+
+    /// The newest lease that has been valid.
+    pub(crate) fn serving(&self) -> Option<Term> {
+        self.floors.last_key_value().map(|(term, _)| *term)
+    }
+
+    pub(crate) fn holds(&self, engine: &AnySnapshot, id: u64) -> bool {
+        let receipt = key(self.commands[id as usize].route.range, id);
+        engine.get(Space::Intent, &receipt, ReadMode::Block).expect("memory does not fail").is_some()
+    }
+
+    pub(crate) fn leads(&mut self, node: NodeId, leads: &[(RangeId, u64)]) -> Verdict {
+        for (range, term) in leads {
+            let first = *self.leaders.entry((*range, *term)).or_insert(node);
+            if first != node {
+                return Err(format!(
+                    "I1: nodes {} and {} lead range {} in term {term}",
+                    first.0, node.0, range.0
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// A handler has heard of a batch.
+    pub(crate) fn applied(&mut self, range: RangeId, index: u64, batch: &WriteBatch) -> Verdict {
+        let hash = crc32c::crc32c(batch.as_bytes());
+        if *self.batches.entry((range, index)).or_insert(hash) != hash {
+            return Err(format!("I2: another node has applied another entry {index} of range {}", range.0));
+        }
+        match batch.iter().next() {
+            Some(Op::Put { space: Space::Intent, key, .. }) => self.seen(id_of(key)),
+            _ => Ok(()),
+        }
+    }
+
+    fn seen(&mut self, id: u64) -> Verdict {
+        let command = &mut self.commands[id as usize];
+        match command.fate {
+            Fate::Refused(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
+            Fate::Overtaken => return Err(format!("I6: command {id} is applied after a later lease began")),
+            Fate::Open => command.fate = Fate::Applied,
+            Fate::Applied | Fate::Acknowledged { .. } => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) fn acknowledged(&mut self, id: u64, index: u64) -> Verdict {
+        let command = &mut self.commands[id as usize];
+        if command.fate != Fate::Applied {
+            return Err(format!("I3: command {id} is acknowledged, and is {:?}", command.fate));
+        }
+        command.fate = Fate::Acknowledged { index };
+        let newest = self.newest.entry(command.route.range).or_default();
+        *newest = id.max(*newest);
+        Ok(())
+    }
+
+    pub(crate) fn refused(&mut self, id: u64, why: ProposeError) -> Verdict {
+        match std::mem::replace(&mut self.commands[id as usize].fate, Fate::Refused(why)) {
+            Fate::Open | Fate::Overtaken => Ok(()),
+            _ => Err(format!("I3: command {id} was applied, and is refused: {why}")),
+        }
+    }
+
+    pub(crate) fn split(&mut self, parent: RangeId, version: u64, child: RangeId, index: u64) {
+        self.splits.insert((parent, version), (index, child));
+    }
+
+    /// A lease is valid for the first time; what older ones have left open is decided by what its engine holds.
+    pub(crate) fn lease_began(&mut self, term: Term, floor: Ts, engine: &AnySnapshot) -> Verdict {
+        if let Some((older, ts)) = self.given.range(..term).find(|(_, ts)| **ts >= floor) {
+            return Err(format!("I6: lease {} begins at {floor}, lease {} gave out {ts}", term.0, older.0));
+        }
+        self.floors.insert(term, floor);
+        self.given.entry(term).or_insert(floor);
+        for id in 0..self.commands.len() {
+            let Command { term: older, fate, .. } = self.commands[id];
+            let is_decided = matches!(fate, Fate::Refused(_) | Fate::Overtaken);
+            if older >= term || is_decided || self.holds(engine, id as u64) {
+                continue;
+            }
+            if fate != Fate::Open {
+                return Err(format!("I3: lease {} begins without command {id}, which is {fate:?}", term.0));
+            }
+            self.commands[id].fate = Fate::Overtaken;
+        }
+        Ok(())
+    }
+
+    /// Whether or not its lease is valid, a timestamp stays below the floors of later leases.
+    pub(crate) fn timestamp(&mut self, term: Term, ts: Ts) -> Verdict {
+        let before = self.given.insert(term, ts).unwrap_or(Ts::ZERO);
+        let later = self.floors.range(Term(term.0 + 1)..).next().map_or(Ts::MAX, |(_, floor)| *floor);
+        if ts <= before || ts >= later {
+            return Err(format!(
+                "I7: lease {} gives out {ts} after {before}; the next begins at {later}",
+                term.0
+            ));
+        }
+        Ok(())
+    }
+
+    /// An engine has applied a range up to `index`.
+    pub(crate) fn state(&mut self, range: RangeId, index: u64, hash: u32, receipts: Vec<u64>) -> Verdict {
+        if *self.states.entry((range, index)).or_insert(hash) != hash {
+            return Err(format!("I2: range {} was something else at index {index}", range.0));
+        }
+        receipts.iter().try_for_each(|id| self.seen(*id))?;
+        for (id, command) in (0..).zip(&self.commands).filter(|(_, command)| command.route.range == range) {
+            let Fate::Acknowledged { index: at } = command.fate else { continue };
+            if (at <= index) != receipts.binary_search(&id).is_ok() {
+                return Err(format!(
+                    "I3: range {} at {index} is wrong about command {id} of index {at}",
+                    range.0
+                ));
+            }
+            let split = command.route.version.and_then(|version| self.splits.get(&(range, version)));
+            if split.is_some_and(|(split_at, _)| *split_at < at) {
+                return Err(format!("I5: command {id} was applied after its range had split"));
+            }
+        }
+        let longest = self.receipts.entry(range).or_default();
+        if !longest.iter().zip(&receipts).all(|(a, b)| a == b) {
+            return Err(format!("I2: range {} at index {index} has another history", range.0));
+        }
+        if receipts.len() > longest.len() {
+            *longest = receipts;
+        }
+        Ok(())
+    }
+
+    /// Only the fates of the commands and the timestamps are kept.
+    pub(crate) fn forget_history(&mut self) {
+        let Ledger { commands, floors, given, splits, .. } = std::mem::take(self);
+        *self = Ledger { commands, floors, given, splits, ..Ledger::default() };
+    }
+}

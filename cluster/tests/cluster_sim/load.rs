@@ -1,0 +1,163 @@
+//! What the layers above ask of the nodes, also of those that only believe that they lead.
+
+use std::sync::Arc;
+
+use cluster::driver::Event;
+use cluster::keys::FIRST_DATA;
+use cluster::snapshot::Marks;
+use cluster::{Applied, Lease, NodeId, ProposeError, Term};
+use storage::engine::{Engine as _, RangeId, Space, WriteBatch};
+
+use crate::host::Waiter;
+use crate::ledger::{Command, Fate, key};
+use crate::report::Tally;
+use crate::world::{Due, MS, Pid, Verdict, World};
+
+/// Ranges that a run tries to split off at most.
+const MOST_SPLITS: u64 = 5;
+
+#[derive(Default)]
+pub(crate) struct Load {
+    /// Of all leases so far.
+    pub(crate) terms: Vec<Term>,
+    /// Nothing is written.
+    pub(crate) is_quiet: bool,
+    /// Somebody waits for commits: every range gets a command, often.
+    pub(crate) is_probing: bool,
+    splits: u64,
+    /// Commands that name a staged file.
+    files: Vec<(u64, String)>,
+}
+
+impl World {
+    pub(crate) fn work(&mut self) -> Verdict {
+        let longest = if self.load.is_probing || self.chance(30) { 4 * MS } else { 120 * MS };
+        self.within(100..longest, Due::Load);
+        let awake: Vec<Pid> =
+            self.processes().filter(|p| p.paused_until <= self.now).map(|p| p.pid).collect();
+        let Some(anybody) = self.pick(&awake) else { return Ok(()) };
+        let leases = |pid: &Pid| Some((*pid, self.hosts[&pid.node].process.as_ref()?.lease.clone()?));
+        let mut holders: Vec<(Pid, Arc<Lease>)> = awake.iter().filter_map(leases).collect();
+        if !self.chance(5) {
+            holders.retain(|(_, lease)| !lease.is_over());
+        }
+        if self.chance(20) {
+            self.checkpoint(anybody);
+        }
+        holders.into_iter().try_for_each(|(pid, lease)| self.work_under(pid, &lease, anybody))
+    }
+
+    fn work_under(&mut self, pid: Pid, lease: &Lease, anybody: Pid) -> Verdict {
+        if self.process(pid).is_none() {
+            return Ok(());
+        }
+        self.read(pid.node, lease)?;
+        match self.random(0..100) {
+            _ if self.load.is_quiet => Ok(()),
+            0..65 => (0..self.random(1..3)).try_for_each(|_| self.propose(pid, lease.term(), false)),
+            65..70 => {
+                let old = self.pick(&self.load.terms.clone()).unwrap_or(lease.term());
+                self.propose(pid, old, false)
+            }
+            70..72 => self.propose(pid, lease.term(), true),
+            72..90 => self.take_timestamps(pid, lease),
+            _ => {
+                let (marks, commands) = (self.host(pid.node).marks(), self.ledger.newest.values().copied());
+                let commands = commands.filter(|_| lease.is_valid()).collect();
+                let waiter = Waiter::Reach(marks.clone(), commands);
+                self.within(100..MS, Due::Post(anybody, Event::Reach { marks, waiter }));
+                Ok(())
+            }
+        }
+    }
+
+    fn propose(&mut self, pid: Pid, term: Term, by_file: bool) -> Verdict {
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        let routes: Vec<_> =
+            process.driver.shared().ranges.all().values().map(|range| range.route()).collect();
+        let Some(route) = self.pick(&routes) else { return Ok(()) };
+        let longest = if self.chance(10) { 4000 } else { 200 };
+        let bytes = (!self.chance(15)).then(|| self.random(0..longest) as usize);
+        let command = Command { route, term, proposed_at: self.now, fate: Fate::Open };
+        let (id, mut batch) = self.ledger.propose(command, bytes);
+        if by_file {
+            let engine = &self.hosts[&pid.node].engine;
+            let file = engine.stage(Space::Intent, &mut |file| file.add(&key(route.range, id), &[]));
+            let file = file.expect("memory does not fail").expect("it has an entry");
+            batch = WriteBatch::new();
+            batch.load(Space::Intent, &file);
+            self.load.files.push((id, file));
+        }
+        self.post(pid, Event::Propose { term, route, batch, waiter: Waiter::Command(id) })
+    }
+
+    pub(crate) fn command_answered(
+        &mut self,
+        pid: Pid,
+        id: u64,
+        answer: Result<Applied, ProposeError>,
+    ) -> Verdict {
+        let names_file = self.load.files.iter().any(|(of, _)| *of == id);
+        let is_old = self.process(pid).and_then(|p| Some(p.driver.lease()?.term()))
+            > Some(self.ledger.commands[id as usize].term);
+        let (tally, verdict) = match answer {
+            // A node that is alone would do no harm with it; the followers are the proof.
+            Ok(_) if names_file && self.setup.planted.is_some() => return Ok(()),
+            Err(ProposeError::LocalFiles) if names_file => {
+                (Tally::FilesRefused, self.ledger.refused(id, ProposeError::LocalFiles))
+            }
+            Ok(_) if names_file => return Err(format!("command {id} names a file, and is acknowledged")),
+            Ok(applied) => (Tally::Commit, self.ledger.acknowledged(id, applied.index)),
+            Err(ProposeError::Unknown) => (Tally::Unknown, Ok(())),
+            Err(why) if is_old => (Tally::OldLeaseRefused, self.ledger.refused(id, why)),
+            Err(why) => (Tally::Refused, self.ledger.refused(id, why)),
+        };
+        self.count(tally);
+        verdict
+    }
+
+    fn read(&mut self, node: NodeId, lease: &Lease) -> Verdict {
+        if !lease.is_valid() {
+            return Ok(());
+        }
+        self.count(Tally::LeaseRead);
+        let engine = self.host(node).engine.snapshot();
+        match self.ledger.newest.values().find(|id| !self.ledger.holds(&engine, **id)) {
+            Some(id) => Err(format!("I4: node {} reads under its lease and misses command {id}", node.0)),
+            None => Ok(()),
+        }
+    }
+
+    /// As `Leader::next_ts`: what was taken counts unless the lease is over.
+    fn take_timestamps(&mut self, pid: Pid, lease: &Lease) -> Verdict {
+        for _ in 0..self.random(1..8) {
+            let next = self.process(pid).expect("it was just looked at").tso.try_next();
+            let Some(ts) = next.ok().flatten().filter(|_| !lease.is_over()) else { break };
+            self.ledger.timestamp(lease.term(), ts)?;
+            self.count(Tally::Timestamp);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn reached(&mut self, node: NodeId, marks: &Marks, commands: &[u64]) -> Verdict {
+        self.count(Tally::Reached);
+        let (own, engine) = (self.host(node).marks(), self.host(node).engine.snapshot());
+        let has = |range, index| own.iter().any(|(of, state)| *of == range && state.applied >= index);
+        let has_marks = marks.iter().all(|(range, state)| has(*range, state.applied));
+        match has_marks && commands.iter().all(|id| self.ledger.holds(&engine, *id)) {
+            true => Ok(()),
+            false => Err(format!("I14: node {} has reached {marks:?} and holds {own:?}", node.0)),
+        }
+    }
+
+    pub(crate) fn split(&mut self) -> Verdict {
+        let key = vec![3, self.random(0..256) as u8, self.load.splits as u8];
+        let Some(leader) = self.leader().filter(|_| self.load.splits < MOST_SPLITS) else { return Ok(()) };
+        let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
+        let route = leader.driver.shared().ranges.find(&key).expect("the ranges tile the keys").route();
+        self.load.splits += 1;
+        let child = RangeId(FIRST_DATA.0 + self.load.splits);
+        let waiter = Waiter::Split { parent: route.range, version: route.version.unwrap_or(0), child };
+        self.post(pid, Event::Split { term, route, key, child, waiter })
+    }
+}

@@ -1,0 +1,182 @@
+//! The simulator of a cluster: three to seven nodes of the shipped machine on simulated disks, in one thread, under one
+//! seed with virtual time.
+//!
+//! `world` is true time and what is due. A `host` runs a process, whose loop takes its `turn`s and waits for its disk; the
+//! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the
+//! members, `faults` break things; `runs` and `recovery` are the courses, the `report` counts. `ledger` and `checks` hold:
+//!
+//! | | |
+//! |---|---|
+//! | I1 | A group has one leader in a term. |
+//! | I2 | Replicas that have applied equally far hold the same. |
+//! | I3 | No acknowledged command is lost, no refused one is applied. |
+//! | I4 | Never are two leases valid, and a read under a lease sees all that was acknowledged. |
+//! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
+//! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
+//! | I7 | Timestamps strictly increase. |
+//! | I14 | A follower that has reached marks holds all that they name. |
+//!
+//! After each storm every range commits again, often with one node still away; in the end all members hold the same and
+//! the votes are where they belong. No node stops but by a fault that was put in.
+//!
+//! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
+//! `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` tells every fault and message.
+
+mod checks;
+#[path = "../sim/clock.rs"]
+mod clock;
+mod faults;
+mod host;
+mod ledger;
+mod load;
+mod net;
+mod operator;
+mod recovery;
+mod report;
+mod runs;
+mod transfer;
+mod turn;
+mod world;
+
+use std::ops::Range;
+
+use cluster::driver::PlantedBug;
+use report::{Report, Tally, Times};
+use runs::{Mishap, run};
+use world::{MS, SECOND, Setup, Verdict, World};
+
+const DEFAULT_SEEDS: u64 = 60;
+/// One seed of so many is run twice.
+const REPLAY_EVERY: u64 = 50;
+/// Calm runs are one for so many stormy ones.
+const CALM_PART: u64 = 10;
+/// Seeds in which each planted bug must be seen.
+const BUG_SEEDS: u64 = 50;
+
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok().map(|v| v.parse().expect("a number"))
+}
+
+fn seeds(part: u64) -> Range<u64> {
+    match number("PHANTOM_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => 0..number("PHANTOM_SEEDS").unwrap_or(DEFAULT_SEEDS).div_ceil(part),
+    }
+}
+
+/// Runs all of the seeds, and then fails for those that have.
+fn passes<T>(seeds: Range<u64>, course: impl Fn(&mut World) -> Verdict<T>) -> Vec<T> {
+    let verdicts = seeds.map(|seed| run(seed, Setup::default(), &course));
+    let (good, bad): (Vec<_>, Vec<_>) = verdicts.partition(Result::is_ok);
+    let bad: Vec<String> = bad.into_iter().filter_map(Result::err).collect();
+    assert!(bad.is_empty(), "{} seeds failed:\n{}", bad.len(), bad.join("\n"));
+    good.into_iter().flatten().collect()
+}
+
+#[test]
+fn seeds_hold_the_invariants() {
+    let (seeds, mut total) = (seeds(1), Report::default());
+    let reports = passes(seeds.clone(), World::storms);
+    for (seed, report) in seeds.zip(&reports) {
+        total.add(report);
+        if seed % REPLAY_EVERY == 0 {
+            assert_eq!(passes(seed..seed + 1, World::storms)[0].trace, report.trace, "seed {seed} again");
+        }
+    }
+    let count = reports.len() as u64;
+    eprintln!("{count} seeds, trace {:016x}\n{total}", total.trace);
+    if count >= DEFAULT_SEEDS {
+        assert_ne!(reports[0].trace, reports[1].trace, "the trace tells runs apart");
+        assert_eq!(total.rarer_than(count), [], "each of these should happen once a seed");
+        assert!(total.of(Tally::Commit) > total.of(Tally::Refused) + total.of(Tally::Unknown));
+    }
+}
+
+/// The bounds are in virtual time, which no load of the machine moves.
+#[test]
+fn another_node_takes_over() {
+    use Mishap::{Deaf, DiskStall, HandOver, Kill, Mute, Partition, Pause};
+    let bounds = [
+        (Kill, SECOND),
+        (Pause, SECOND),
+        (Partition, SECOND),
+        (Mute, SECOND),
+        (DiskStall, SECOND),
+        (Deaf, 2 * SECOND),
+        (HandOver, 200 * MS),
+    ];
+    for (mishap, median) in bounds {
+        let course = |world: &mut World| {
+            world.found()?;
+            (0..3).map(|_| world.failover(mishap)).collect::<Verdict<Vec<u64>>>()
+        };
+        let times = Times(passes(seeds(CALM_PART), course).concat());
+        eprintln!("writes resume after {mishap:?} of the leader: {times}");
+        assert!(times.percentile(50) <= median && times.percentile(100) <= 3 * SECOND, "{mishap:?}: {times}");
+    }
+}
+
+#[test]
+fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
+    use Mishap::{Deaf, DiskStall, Kill, Mute, Partition, Pause};
+    passes(seeds(CALM_PART), |world| {
+        world.found()?;
+        [Kill, Pause, DiskStall, Partition, Deaf, Mute, Kill]
+            .into_iter()
+            .try_for_each(|m| world.follower_returns(m))
+    });
+}
+
+#[test]
+fn one_node_is_recovered_alone_and_others_join_it() {
+    passes(seeds(2), |world| {
+        world.found()?;
+        world.lose_majority()
+    });
+}
+
+/// One of the first seeds must break a promise, and say so in one of these words.
+fn caught(setup: Setup, words: &[&str]) {
+    let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, setup, World::storms).err());
+    let found = broken.find(|why| words.iter().any(|word| why.contains(word)));
+    eprintln!("{:?}: {}", setup.planted, found.unwrap_or_else(|| panic!("not seen in {BUG_SEEDS} seeds")));
+}
+
+fn planted(bug: PlantedBug) -> Setup {
+    Setup { planted: Some(bug), ..Setup::default() }
+}
+
+#[test]
+fn an_acknowledgement_before_the_sync_is_caught() {
+    caught(planted(PlantedBug::AckBeforeSync), &["I2", "I3", "older than what the node has acknowledged"]);
+}
+
+#[test]
+fn files_that_travel_by_name_are_caught() {
+    caught(planted(PlantedBug::FilesByName), &["I2", "name of a staged file"]);
+}
+
+#[test]
+fn a_proposal_under_another_lease_is_caught() {
+    caught(planted(PlantedBug::TermUnchecked), &["I6"]);
+}
+
+#[test]
+fn a_lease_that_never_lapses_is_caught() {
+    caught(planted(PlantedBug::LeaseNeverLapses), &["I4"]);
+}
+
+#[test]
+fn a_promise_forgotten_in_a_restart_is_caught() {
+    caught(planted(PlantedBug::RestartForgetsPromise), &["I4"]);
+}
+
+#[test]
+fn an_entry_that_is_sent_and_refused_is_caught() {
+    caught(planted(PlantedBug::SentBeforeRefused), &["refused"]);
+}
+
+#[test]
+fn drift_beyond_the_margin_is_caught() {
+    caught(Setup { drift: 300, ..Setup::default() }, &["I4"]);
+}

@@ -1,0 +1,165 @@
+//! The network: it keeps the order of what one node says to another, until the weather turns.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use cluster::NodeId;
+use cluster::driver::Event;
+use cluster::members::MemberState;
+use cluster::snapshot::Export;
+use cluster::transport::{Frame, Full, Pulse, Transport};
+use parking_lot::Mutex;
+
+use crate::report::Tally;
+use crate::world::{Due, MS, Pid, Verdict, World};
+
+#[derive(Clone)]
+enum Payload {
+    Pulse(Pulse),
+    Frames(Vec<Frame>),
+}
+
+#[derive(Clone)]
+pub(crate) struct Packet {
+    from: NodeId,
+    to: NodeId,
+    payload: Payload,
+}
+
+/// The transport of one process: it holds what was said until the world takes it.
+#[derive(Default)]
+pub(crate) struct Wire {
+    said: Mutex<Vec<(NodeId, Payload)>>,
+    snapshots: Mutex<Vec<(NodeId, Export)>>,
+    /// The next frames find no room.
+    is_full: AtomicBool,
+}
+
+impl Transport for Wire {
+    fn pulse(&self, to: NodeId, pulse: Pulse) {
+        self.said.lock().push((to, Payload::Pulse(pulse)));
+    }
+
+    fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
+        if self.is_full.swap(false, SeqCst) {
+            return Err(Full);
+        }
+        self.said.lock().push((to, Payload::Frames(frames)));
+        Ok(())
+    }
+
+    fn send_snapshot(&self, to: NodeId, export: Export) {
+        self.snapshots.lock().push((to, export));
+    }
+}
+
+/// In percent of the packets.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Weather {
+    pub(crate) dropped: u64,
+    pub(crate) delayed: u64,
+    pub(crate) reordered: u64,
+    pub(crate) repeated: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Net {
+    pub(crate) weather: Weather,
+    /// Nothing passes from the first node to the second.
+    pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
+    /// When the last packet of a connection arrives; pulses have their own.
+    busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
+}
+
+impl World {
+    /// Puts what a process has said on its way.
+    pub(crate) fn transmit(&mut self, pid: Pid) {
+        let Some(process) = self.process(pid) else { return };
+        let said = std::mem::take(&mut *process.wire.said.lock());
+        let snapshots = std::mem::take(&mut *process.wire.snapshots.lock());
+        if !said.is_empty() && self.chance(self.net.weather.dropped / 4) {
+            self.process(pid).expect("it lives").wire.is_full.store(true, SeqCst);
+            self.count(Tally::QueueFull);
+        }
+        said.into_iter().for_each(|(to, payload)| self.send(Packet { from: pid.node, to, payload }));
+        snapshots.into_iter().for_each(|(to, export)| self.begin_transfer(pid, to, export));
+    }
+
+    fn send(&mut self, packet: Packet) {
+        let weather = self.net.weather;
+        if self.net.cut.contains(&(packet.from, packet.to)) {
+            return;
+        }
+        if self.chance(weather.dropped) {
+            return self.count(Tally::Dropped);
+        }
+        if self.chance(weather.repeated) {
+            self.count(Tally::Repeated);
+            self.within(100..1500 * MS, Due::Arrive(packet.clone()));
+        }
+        if self.chance(weather.reordered) {
+            self.count(Tally::Reordered);
+            let longest = if self.chance(10) { 2000 * MS } else { 100 * MS };
+            return self.within(MS..longest, Due::Arrive(packet));
+        }
+        let mut micros = self.random(100..600);
+        if self.chance(weather.delayed) {
+            self.count(Tally::Delayed);
+            micros += self.random(MS..400 * MS);
+        }
+        let connection = (packet.from, packet.to, matches!(packet.payload, Payload::Pulse(_)));
+        let at = self.net.busy_until.entry(connection).or_default();
+        *at = (self.now + micros).max(*at);
+        let micros = *at - self.now;
+        self.after(micros, Due::Arrive(packet));
+    }
+
+    /// What was meant for one process may reach the next one.
+    pub(crate) fn arrive(&mut self, packet: Packet) -> Verdict {
+        let Some(process) = self.hosts.get(&packet.to).and_then(|host| host.process.as_ref()) else {
+            return Ok(());
+        };
+        let (pid, shared) = (process.pid, process.driver.shared());
+        if process.paused_until > self.now {
+            self.after((process.paused_until - self.now).min(100 * MS), Due::Arrive(packet));
+            return Ok(());
+        }
+        if shared.members.all().get(&packet.from).is_some_and(|from| from.state == MemberState::Removed) {
+            return Ok(());
+        }
+        self.tell(format_args!("  {packet}"));
+        match packet.payload {
+            Payload::Frames(frames) => self.post(pid, Event::Frames(packet.from, frames)),
+            Payload::Pulse(pulse) => {
+                shared.liveness.receive(packet.from, pulse);
+                self.transmit(pid);
+                self.check_leases()
+            }
+        }
+    }
+
+    pub(crate) fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
+        !self.net.cut.contains(&(a, b)) && !self.net.cut.contains(&(b, a))
+    }
+}
+
+impl std::fmt::Display for Packet {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}>{}", self.from.0, self.to.0)?;
+        let frames = match &self.payload {
+            Payload::Pulse(pulse) => return write!(f, " {pulse:?}"),
+            Payload::Frames(frames) => frames,
+        };
+        frames.iter().try_for_each(|frame| match frame {
+            Frame::Raft { range, message: m, .. } => {
+                let (count, no) = (m.entries.len(), if m.reject { " no" } else { "" });
+                write!(
+                    f,
+                    " [r{} {:?} t{} i{}+{count} c{}{no}]",
+                    range.0, m.msg_type, m.term, m.index, m.commit
+                )
+            }
+            other => write!(f, " {other:?}"),
+        })
+    }
+}

@@ -1,0 +1,158 @@
+//! Who the members are: what an operator asks for, and what the leader's upkeep makes of it (`cluster::net`).
+
+use cluster::driver::Event;
+use cluster::keys::META;
+use cluster::members::{Member, MemberState};
+use cluster::{NodeId, Term};
+use storage::engine::WriteBatch;
+
+use crate::host::{Ending, Waiter};
+use crate::report::Tally;
+use crate::world::{Due, MS, Pid, Verdict, World};
+
+pub(crate) const LEAST_NODES: usize = 3;
+pub(crate) const MOST_NODES: usize = 7;
+
+pub(crate) struct Operator {
+    /// Nodes join while fewer stay.
+    pub(crate) nodes: usize,
+    has_zones: bool,
+    /// Members change one at a time under each lease.
+    changing: Vec<(Pid, Term)>,
+    /// A voter that is gone for good, until it has lost its vote.
+    dead_voter: Option<NodeId>,
+    /// Snapshots, by sender and receiver, for whose installation the sender waits.
+    pub(crate) installs: Vec<(Pid, Pid)>,
+}
+
+impl Operator {
+    pub(crate) fn new(nodes: usize, has_zones: bool) -> Operator {
+        Operator { nodes, has_zones, changing: vec![], dead_voter: None, installs: vec![] }
+    }
+}
+
+impl World {
+    pub(crate) fn upkeep(&mut self) -> Verdict {
+        self.after(100 * MS, Due::Upkeep);
+        for (from, to) in self.operator.installs.clone() {
+            if self.process(to).is_none() {
+                self.installed(from, to, false)?;
+            }
+        }
+        let Some(leader) = self.leader().filter(|leader| leader.paused_until <= self.now) else {
+            return Ok(());
+        };
+        let (pid, shared) = (leader.pid, leader.driver.shared().clone());
+        let (members, ranges) = (shared.members.all(), shared.ranges.all());
+        members.values().try_for_each(|member| self.follow_record(member))?;
+        if self.operator.dead_voter.take_if(|dead| !ranges[&META].voters().contains(dead)).is_some() {
+            self.count(Tally::DeadVoterReplaced);
+        }
+        let has_left = |member: &&Member| {
+            member.state == MemberState::Decommissioning && ranges.values().all(|r| !r.has_replica(member.id))
+        };
+        if let Some(member) = members.values().find(has_left) {
+            self.store(Tally::Removal, Member { state: MemberState::Removed, ..member.clone() })?;
+        } else if members.values().filter(|member| member.state.stays()).count() < self.operator.nodes {
+            let mut member = Member::new(NodeId(members.len() as u64 + 1));
+            if self.operator.has_zones {
+                member.profile.locality.zone = self.random(0..3).to_string();
+            }
+            self.store(Tally::Join, member)?;
+        }
+        match members[&pid.node].state {
+            MemberState::Active => Ok(()),
+            _ => self.post(pid, Event::HandOver),
+        }
+    }
+
+    /// A node that has joined starts; one that is removed learns of it sooner or later.
+    fn follow_record(&mut self, member: &Member) -> Verdict {
+        let Some(host) = self.hosts.get(&member.id) else {
+            self.add_host(member.id);
+            return Ok(());
+        };
+        if member.state == MemberState::Removed && host.down_until != u64::MAX && self.chance(5) {
+            return self.end(member.id, Ending::Kill, u64::MAX);
+        }
+        Ok(())
+    }
+
+    fn store(&mut self, change: Tally, member: Member) -> Verdict {
+        let Some(leader) = self.leader() else { return Ok(()) };
+        let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
+        if self.operator.changing.contains(&(pid, term)) {
+            return Ok(());
+        }
+        self.tell(format_args!("node {} is to be {}", member.id.0, member.state.name()));
+        self.operator.changing.push((pid, term));
+        let mut batch = WriteBatch::new();
+        member.put(&mut batch);
+        self.post(pid, Event::Propose { term, route: META.into(), batch, waiter: Waiter::Member(change) })
+    }
+
+    /// A loop answers in the order of its leases.
+    pub(crate) fn member_answered(&mut self, pid: Pid, change: Tally, is_stored: bool) {
+        if let Some(oldest) = self.operator.changing.iter().position(|(of, _)| *of == pid) {
+            self.operator.changing.remove(oldest);
+        }
+        if is_stored {
+            self.count(change);
+        }
+    }
+
+    fn is_gone(&self, node: NodeId) -> bool {
+        self.hosts.get(&node).is_none_or(|host| host.down_until == u64::MAX)
+    }
+
+    /// Drains or decommissions a member, or takes that back, by the rules of the real requests.
+    pub(crate) fn change_member(&mut self) -> Verdict {
+        let Some(leader) = self.leader() else { return Ok(()) };
+        let shared = leader.driver.shared().clone();
+        let (mut others, voters) = (shared.members.present(), shared.ranges.all()[&META].voters());
+        let gone = others.iter().position(|member| self.is_gone(member.id) && member.state.stays());
+        let anybody = self.random(0..others.len() as u64) as usize;
+        let member =
+            others.swap_remove(gone.filter(|_| self.operator.dead_voter.is_none()).unwrap_or(anybody));
+        others.retain(|other| other.state.stays() && !self.is_gone(other.id));
+        let could_lead = others.iter().any(|o| o.state == MemberState::Active && voters.contains(&o.id));
+        let (change, state) = match member.state {
+            _ if self.operator.dead_voter == Some(member.id) => return Ok(()),
+            MemberState::Active if could_lead && !self.is_gone(member.id) && self.chance(50) => {
+                (Tally::Drain, MemberState::Draining)
+            }
+            state if state.stays() && others.len() >= LEAST_NODES && !self.chance(20) => {
+                (Tally::Decommission, MemberState::Decommissioning)
+            }
+            _ if self.is_gone(member.id) || others.len() >= MOST_NODES => return Ok(()),
+            _ => (Tally::Recommission, MemberState::Active),
+        };
+        self.store(change, Member { state, ..member })
+    }
+
+    /// Whether the others can go on without any one node: no view of any range has fewer than three voters, and no
+    /// member is gone already.
+    pub(crate) fn can_spare_one(&self) -> bool {
+        use cluster::descriptor::Role::{Incoming, Outgoing, Voter};
+        let Some(newest) = self.processes().max_by_key(|process| process.driver.applied().first().copied())
+        else {
+            return false;
+        };
+        let shared = newest.driver.shared();
+        let is_whole = shared.members.present().iter().all(|member| !self.is_gone(member.id));
+        let is_wide = |range: &std::sync::Arc<cluster::Descriptor>| {
+            [Incoming, Outgoing].into_iter().all(|role| range.nodes(&[Voter, role]).len() >= LEAST_NODES)
+        };
+        is_whole && shared.ranges.get(META).is_some() && shared.ranges.all().values().all(is_wide)
+    }
+
+    /// A voter dies for good, and a spare node is there or joins.
+    pub(crate) fn lose_voter(&mut self) -> Verdict {
+        let Some(leader) = self.leader().filter(|_| self.can_spare_one()) else { return Ok(()) };
+        let voters = leader.driver.shared().ranges.all()[&META].voters();
+        let node = self.pick(&voters).expect("there are three");
+        self.operator.nodes = self.operator.nodes.max(voters.len() + 1);
+        self.operator.dead_voter = Some(node);
+        self.end(node, Ending::PowerCut, u64::MAX)
+    }
+}

@@ -1,0 +1,82 @@
+//! What runs have seen: runs that never meet a fault prove nothing.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+macro_rules! tallies {
+    ($($name:ident),* $(,)?) => {
+        /// What is counted. A macro keeps `ALL` complete.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Tally { $($name),* }
+        const ALL: &[Tally] = &[$(Tally::$name),*];
+    };
+}
+
+tallies! {
+    Dropped, Delayed, Reordered, Repeated, QueueFull,
+    WholePartition, OneWayPartition, RingPartition,
+    Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRefused,
+    Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInPromise, CrashInInstall,
+    HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
+    Snapshot, SnapshotFailed, Checkpoint,
+    Lease, Commit, Refused, Unknown, OldLeaseRefused, FilesRefused, Timestamp, LeaseRead, Reached, Audit,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Report {
+    counts: BTreeMap<Tally, u64>,
+    /// From the end of each storm until every range had committed again.
+    pub(crate) recoveries: Times,
+    pub(crate) trace: u64,
+}
+
+impl Report {
+    pub(crate) fn count(&mut self, what: Tally) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+
+    pub(crate) fn of(&self, what: Tally) -> u64 {
+        self.counts.get(&what).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn add(&mut self, other: &Report) {
+        other.counts.iter().for_each(|(what, count)| *self.counts.entry(*what).or_default() += count);
+        self.recoveries.0.extend(&other.recoveries.0);
+        self.trace ^= other.trace;
+    }
+
+    /// What has happened less often than that.
+    pub(crate) fn rarer_than(&self, least: u64) -> Vec<Tally> {
+        ALL.iter().copied().filter(|what| self.of(*what) < least).collect()
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        ALL.iter().try_for_each(|what| writeln!(f, "{:>10} {what:?}", self.of(*what)))?;
+        write!(f, "commits after a storm: {}", self.recoveries)
+    }
+}
+
+/// Virtual microseconds.
+#[derive(Clone, Default)]
+pub(crate) struct Times(pub(crate) Vec<u64>);
+
+impl Times {
+    pub(crate) fn percentile(&self, percent: usize) -> u64 {
+        let mut sorted = self.0.clone();
+        sorted.sort_unstable();
+        sorted.get(sorted.len().saturating_sub(1) * percent / 100).copied().unwrap_or(0)
+    }
+}
+
+impl fmt::Display for Times {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [least, median, p90, p99, most] = [0, 50, 90, 99, 100].map(|p| self.percentile(p) / 1000);
+        write!(
+            f,
+            "{} times, ms: least {least}, median {median}, p90 {p90}, p99 {p99}, most {most}",
+            self.0.len()
+        )
+    }
+}

@@ -1,0 +1,146 @@
+//! The course of a run: storms, between which the cluster has to come back; and calm runs, in which one thing goes wrong.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use cluster::NodeId;
+use cluster::driver::Event;
+
+use crate::host::Ending;
+use crate::operator::{LEAST_NODES, MOST_NODES};
+use crate::report::Report;
+use crate::world::{MS, SECOND, Setup, Verdict, World};
+
+/// Storms end then; the rest of the minute is for coming to rest.
+const LAST_STORM: u64 = 55 * SECOND;
+const RUN: u64 = 60 * SECOND;
+/// From the end of a storm until every range commits.
+const COMMITS_WITHIN: u64 = 8 * SECOND;
+/// From then until the members have joined, left, and are replaced.
+const PLACED_WITHIN: u64 = 10 * SECOND;
+const CONVERGED_WITHIN: u64 = 3 * SECOND;
+
+/// Runs a course. A panic of the machine is a broken promise like any other.
+pub(crate) fn run<T>(seed: u64, setup: Setup, course: impl FnOnce(&mut World) -> Verdict<T>) -> Verdict<T> {
+    let nodes = LEAST_NODES + [0, 0, 0, 1, 1, 2, 3, MOST_NODES - LEAST_NODES][seed as usize % 8];
+    let mut world = World::new(seed, nodes, setup);
+    let verdict = catch_unwind(AssertUnwindSafe(|| course(&mut world)));
+    let verdict = verdict.unwrap_or_else(|_| Err("a node has panicked".to_owned()));
+    verdict.map_err(|why| format!("seed {seed}, at {} ms: {why}", world.now / MS))
+}
+
+impl World {
+    /// The first storm may meet the founding.
+    pub(crate) fn storms(&mut self) -> Verdict<Report> {
+        let calm = self.random(0..2 * SECOND);
+        self.run_for(calm)?;
+        while self.now < LAST_STORM {
+            let lasts = self.random(2 * SECOND..12 * SECOND).min(LAST_STORM - self.now);
+            self.storm(lasts)?;
+            self.lull()?;
+        }
+        self.come_to_rest()?;
+        self.run_for(RUN.saturating_sub(self.now))?;
+        Ok(self.report.clone())
+    }
+
+    /// Often one node stays away: the others must do without it.
+    fn lull(&mut self) -> Verdict {
+        self.heal();
+        self.run_for(0)?;
+        if self.can_spare_one() && self.chance(50) {
+            let node = self.pick(&self.nodes()).expect("a majority stays");
+            self.end(node, Ending::Kill, 2 * COMMITS_WITHIN)?;
+        }
+        let took = self.wait_for_commits(COMMITS_WITHIN)?;
+        self.report.recoveries.0.push(took);
+        self.heal();
+        self.audit_all()
+    }
+
+    pub(crate) fn wait_for_commits(&mut self, limit: u64) -> Verdict<u64> {
+        let since = self.now;
+        (self.load.is_quiet, self.load.is_probing) = (false, true);
+        let took = self.wait(limit, |world| world.lacks_commits(since))?;
+        self.load.is_probing = false;
+        Ok(took)
+    }
+
+    /// The votes are where they belong, and all members hold the same.
+    pub(crate) fn come_to_rest(&mut self) -> Verdict {
+        self.wait(PLACED_WITHIN, World::lacks_placement)?;
+        self.wait_for_commits(COMMITS_WITHIN)?;
+        self.load.is_quiet = true;
+        self.wait(CONVERGED_WITHIN, World::lacks_convergence)?;
+        self.load.is_quiet = false;
+        self.audit_all()
+    }
+
+    /// A cluster at rest with a few ranges.
+    pub(crate) fn found(&mut self) -> Verdict {
+        self.come_to_rest()?;
+        for _ in 0..self.random(0..4) {
+            self.split()?;
+            self.run_for(100 * MS)?;
+        }
+        self.come_to_rest()
+    }
+
+    pub(crate) fn leading_node(&self) -> Verdict<NodeId> {
+        Ok(self.leader().ok_or("nobody serves in a calm")?.pid.node)
+    }
+
+    /// How long writes stop when that happens to the leader, for ten seconds.
+    pub(crate) fn failover(&mut self, mishap: Mishap) -> Verdict<u64> {
+        let calm = self.random(0..SECOND);
+        self.run_for(calm)?;
+        let node = self.leading_node()?;
+        self.befall(node, mishap, 10 * SECOND)?;
+        let took = self.wait_for_commits(COMMITS_WITHIN)?;
+        self.heal();
+        self.run_for(5 * SECOND)?;
+        self.come_to_rest()?;
+        Ok(took)
+    }
+
+    /// What happens to a follower, and its return, costs nobody the lease.
+    pub(crate) fn follower_returns(&mut self, mishap: Mishap) -> Verdict {
+        let (leader, term) = (self.leading_node()?, self.ledger.serving());
+        let others: Vec<NodeId> = self.nodes().into_iter().filter(|node| *node != leader).collect();
+        let (node, lasts) = (self.pick(&others).expect("there are three"), self.random(MS..8 * SECOND));
+        self.befall(node, mishap, lasts)?;
+        self.run_for(lasts + 2 * SECOND)?;
+        self.come_to_rest()?;
+        match self.ledger.serving() == term {
+            true => Ok(()),
+            false => Err(format!("{mishap:?} of follower {} has cost the lease", node.0)),
+        }
+    }
+
+    fn befall(&mut self, node: NodeId, mishap: Mishap, lasts: u64) -> Verdict {
+        self.tell(format_args!("{mishap:?} at node {} for {} ms", node.0, lasts / MS));
+        match mishap {
+            Mishap::Kill => return self.end(node, Ending::PowerCut, lasts),
+            Mishap::Pause => self.pause(node, lasts),
+            Mishap::DiskStall => self.stall_disk(node, lasts),
+            Mishap::Partition => self.cut(lasts, |from, to| from == node || to == node),
+            Mishap::Deaf => self.cut(lasts, |_, to| to == node),
+            Mishap::Mute => self.cut(lasts, |from, _| from == node),
+            Mishap::HandOver => {
+                let pid = self.host(node).process.as_ref().expect("all run in a calm").pid;
+                return self.post(pid, Event::HandOver);
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mishap {
+    Kill,
+    Pause,
+    DiskStall,
+    Partition,
+    Deaf,
+    Mute,
+    HandOver,
+}

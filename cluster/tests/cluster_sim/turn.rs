@@ -1,0 +1,190 @@
+//! The threads of a process, as `cluster::Node` has them: the loop, which waits for its disk, and the liveness beside it.
+
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+use cluster::driver::{Event, Step};
+use cluster::limits::{ENGINE_FULL_PAUSE, TICK};
+use cluster::{Applied, Env as _, Error, ProposeError};
+
+use crate::host::{Ending, Waiter};
+use crate::report::Tally;
+use crate::world::{Due, MS, Pid, Verdict, World};
+
+impl World {
+    /// Both timers of a process.
+    pub(crate) fn tick(&mut self, pid: Pid) -> Verdict {
+        let now = self.now;
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        if process.paused_until <= now {
+            process.driver.shared().liveness.tick();
+            process.quiet_ticks += 1;
+            let is_idle = process.turn.is_none();
+            if is_idle
+                && process.quiet_ticks == 2
+                && let Err(error) = process.driver.seal()
+            {
+                return self.fail(pid.node, &error);
+            }
+            if !process.mailbox.iter().any(|event| matches!(event, Event::Tick)) {
+                self.post(pid, Event::Tick)?;
+            }
+            self.transmit(pid);
+        }
+        let micros = TICK.as_micros() as u64 * 1000 / self.host(pid.node).rate;
+        self.within(micros..micros + MS, Due::Tick(pid));
+        Ok(())
+    }
+
+    pub(crate) fn post(&mut self, pid: Pid, event: Event<Waiter>) -> Verdict {
+        let now = self.now;
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        process.mailbox.push(event);
+        if process.turn.is_some() || process.paused_until > now {
+            return Ok(());
+        }
+        self.resume(pid)
+    }
+
+    /// The loop goes on until it has to wait.
+    pub(crate) fn resume(&mut self, pid: Pid) -> Verdict {
+        let (now, stalled_until) = (self.now, self.host(pid.node).stalled_until);
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        let is_syncing = process.turn == Some(Step::Appended);
+        let until = process.paused_until.max(if is_syncing { stalled_until } else { 0 });
+        if until > now {
+            // The fault may be ended early.
+            self.after((until - now).min(20 * MS), Due::Resume(pid));
+            return Ok(());
+        }
+        while self.begin_turn(pid) {
+            if let Some(micros) = self.advance(pid)? {
+                self.after(micros, Due::Resume(pid));
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Unless the loop is in one; `false`: there is nothing to do.
+    fn begin_turn(&mut self, pid: Pid) -> bool {
+        let Some(process) = self.process(pid) else { return false };
+        if process.turn.is_some() {
+            return true;
+        }
+        if process.upwards.wants_limit.swap(false, SeqCst) {
+            process.mailbox.push(Event::RaiseTsoLimit);
+        }
+        if process.mailbox.is_empty() {
+            return false;
+        }
+        process.driver.shared().liveness.turns(Some(process.clock.mono()));
+        process.turn = Some(Step::Idle);
+        process.mailbox.sort_by_key(|event| matches!(event, Event::Tick));
+        let installs = process.mailbox.iter().any(|event| matches!(event, Event::Install { .. }));
+        process.mailbox.drain(..).for_each(|event| process.driver.step(event));
+        if installs {
+            self.threaten_install(pid.node);
+        }
+        true
+    }
+
+    /// One step of the driver; answers how long the loop waits after it.
+    fn advance(&mut self, pid: Pid) -> Verdict<Option<u64>> {
+        let process = self.process(pid).expect("a turn has begun");
+        let step = process.driver.advance();
+        let (liveness, mono) = (&process.driver.shared().liveness, process.clock.mono());
+        match step {
+            Ok(Step::Idle) => liveness.turns(None),
+            Ok(Step::Appended) => liveness.waits_for_disk(Some(mono)),
+            Ok(Step::Applied) => liveness.waits_for_disk(None),
+            Ok(Step::Synced | Step::Refused) => {}
+            Err(Error::Storage(storage::Error::DiskFull { .. })) => {
+                liveness.waits_for_disk(Some(Duration::ZERO));
+                self.observe(pid)?;
+                return Ok(Some(ENGINE_FULL_PAUSE.as_micros() as u64));
+            }
+            Err(error) => return self.fail(pid.node, &error).map(|()| None),
+        }
+        let step = step.expect("errors have returned");
+        process.turn = Some(step).filter(|step| *step != Step::Idle);
+        self.observe(pid)?;
+        if self.host(pid.node).vfs.crashed() {
+            return self.end(pid.node, Ending::PowerCut, 50 * MS).map(|()| None);
+        }
+        self.after_step(pid, step)
+    }
+
+    fn after_step(&mut self, pid: Pid, step: Step) -> Verdict<Option<u64>> {
+        if step != Step::Idle {
+            self.trace(&[pid.node.0, step as u64]);
+        }
+        match step {
+            Step::Appended => {
+                let process = self.process(pid).expect("it has just appended");
+                process.quiet_ticks = 0;
+                let leads = process.driver.leads();
+                self.ledger.leads(pid.node, &leads)?;
+                let micros = self.host(pid.node).sync_micros;
+                Ok(Some(self.random(micros / 2..micros * 3 / 2)))
+            }
+            Step::Refused => {
+                self.tell(format_args!("node {}: its log is full", pid.node.0));
+                self.count(Tally::AppendRefused);
+                self.checkpoint(pid);
+                Ok(None)
+            }
+            Step::Applied if self.now < self.storm_until && self.random(0..1000) == 0 => {
+                self.tell(format_args!("node {}: its loop stalls", pid.node.0));
+                self.count(Tally::LoopStall);
+                Ok(Some(self.random(50 * MS..1500 * MS)))
+            }
+            Step::Applied if self.chance(10) => Ok(Some(self.random(20..500))),
+            Step::Applied | Step::Synced | Step::Idle => Ok(None),
+        }
+    }
+
+    pub(crate) fn checkpoint(&mut self, pid: Pid) {
+        let durable = self.host(pid.node).checkpoint();
+        self.count(Tally::Checkpoint);
+        self.within(100..50 * MS, Due::Post(pid, Event::Durable(durable)));
+    }
+
+    /// Takes all that has come out of the driver.
+    pub(crate) fn observe(&mut self, pid: Pid) -> Verdict {
+        let Some(process) = self.process(pid) else { return Ok(()) };
+        let applied = std::mem::take(&mut *process.upwards.applied.lock());
+        let answers = process.driver.take_answers();
+        let is_new =
+            |lease: &&_| process.lease.as_ref().is_none_or(|old| !std::sync::Arc::ptr_eq(old, lease));
+        if let Some(lease) = process.driver.lease().filter(is_new).cloned() {
+            self.load.terms.push(lease.term());
+            self.tell(format_args!("node {} has the {lease:?}", pid.node.0));
+            self.process(pid).expect("it lives").lease = Some(lease);
+        }
+        self.check_leases()?;
+        for (range, index, batch) in applied {
+            self.ledger.applied(range, index, &batch).map_err(|why| format!("node {}: {why}", pid.node.0))?;
+        }
+        answers.into_iter().try_for_each(|(waiter, answer)| self.answered(pid, waiter, answer))?;
+        self.transmit(pid);
+        Ok(())
+    }
+
+    fn answered(&mut self, pid: Pid, waiter: Waiter, answer: Result<Applied, ProposeError>) -> Verdict {
+        self.trace(&[pid.node.0, answer.map_or(0, |applied| applied.index)]);
+        match (waiter, answer) {
+            (Waiter::Command(id), _) => return self.command_answered(pid, id, answer),
+            (Waiter::Member(change), _) => self.member_answered(pid, change, answer.is_ok()),
+            (Waiter::Install { from }, _) => return self.installed(from, pid, answer.is_ok()),
+            (Waiter::Split { parent, version, child }, Ok(applied)) => {
+                self.tell(format_args!("range {} splits off range {}", parent.0, child.0));
+                self.ledger.split(parent, version, child, applied.index);
+                self.count(Tally::Split);
+            }
+            (Waiter::Reach(marks, commands), Ok(_)) => return self.reached(pid.node, &marks, &commands),
+            (Waiter::Split { .. } | Waiter::Reach(..), Err(_)) => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,227 @@
+//! One run: true time, what is due when, and the parts that it is handed to.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+use std::ops::Range;
+
+use cluster::NodeId;
+use cluster::driver::{Event, PlantedBug};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use crate::faults::Fault;
+use crate::host::{Host, Process, Waiter};
+use crate::ledger::Ledger;
+use crate::load::Load;
+use crate::net::{Net, Packet};
+use crate::operator::Operator;
+use crate::report::{Report, Tally};
+use crate::transfer::Transfer;
+
+/// True time is counted in microseconds.
+pub(crate) const MS: u64 = 1000;
+pub(crate) const SECOND: u64 = 1000 * MS;
+
+/// `Err` tells which promise was broken.
+pub(crate) type Verdict<T = ()> = Result<T, String>;
+
+/// What a run is like, besides its seed.
+#[derive(Clone, Copy)]
+pub(crate) struct Setup {
+    pub(crate) planted: Option<PlantedBug>,
+    /// Thousandths by which a clock may run fast or slow.
+    pub(crate) drift: u64,
+}
+
+impl Default for Setup {
+    fn default() -> Setup {
+        Setup { planted: None, drift: 50 }
+    }
+}
+
+/// One process of a node: what is due for it is void when that has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Pid {
+    pub(crate) node: NodeId,
+    pub(crate) start: u64,
+}
+
+pub(crate) enum Due {
+    Start(NodeId),
+    Tick(Pid),
+    /// The loop has waited for long enough.
+    Resume(Pid),
+    Post(Pid, Event<Waiter>),
+    Arrive(Packet),
+    Transfer(Box<Transfer>),
+    Load,
+    Upkeep,
+    Fault(Fault),
+}
+
+pub(crate) struct World {
+    pub(crate) setup: Setup,
+    pub(crate) now: u64,
+    pub(crate) rng: StdRng,
+    pub(crate) hosts: BTreeMap<NodeId, Host>,
+    pub(crate) net: Net,
+    pub(crate) load: Load,
+    pub(crate) operator: Operator,
+    pub(crate) ledger: Ledger,
+    pub(crate) report: Report,
+    /// Faults begin until then.
+    pub(crate) storm_until: u64,
+    agenda: Agenda,
+    tells: bool,
+}
+
+/// What is due, by time and then in the order of planning.
+#[derive(Default)]
+struct Agenda {
+    order: BinaryHeap<Reverse<(u64, u64, usize)>>,
+    places: Vec<Option<Due>>,
+    free: Vec<usize>,
+    planned: u64,
+}
+
+impl Agenda {
+    fn push(&mut self, at: u64, due: Due) {
+        let place = self.free.pop().unwrap_or_else(|| {
+            self.places.push(None);
+            self.places.len() - 1
+        });
+        self.places[place] = Some(due);
+        self.planned += 1;
+        self.order.push(Reverse((at, self.planned, place)));
+    }
+
+    fn pop(&mut self, until: u64) -> Option<(u64, Due)> {
+        let Reverse((at, _, place)) = *self.order.peek().filter(|next| next.0.0 <= until)?;
+        self.order.pop();
+        self.free.push(place);
+        Some((at, self.places[place].take()?))
+    }
+}
+
+impl World {
+    /// The founder starts, and the others begin to join.
+    pub(crate) fn new(seed: u64, nodes: usize, setup: Setup) -> World {
+        let mut world = World {
+            setup,
+            now: 0,
+            rng: StdRng::seed_from_u64(seed),
+            hosts: BTreeMap::new(),
+            net: Net::default(),
+            load: Load::default(),
+            operator: Operator::new(nodes, seed.is_multiple_of(3)),
+            ledger: Ledger::default(),
+            report: Report::default(),
+            storm_until: 0,
+            agenda: Agenda::default(),
+            tells: std::env::var_os("PHANTOM_TRACE").is_some(),
+        };
+        world.add_host(NodeId::FOUNDER);
+        world.after(MS, Due::Load);
+        world.after(MS, Due::Upkeep);
+        world
+    }
+
+    pub(crate) fn after(&mut self, micros: u64, due: Due) {
+        self.agenda.push(self.now + micros, due);
+    }
+
+    /// After a random time.
+    pub(crate) fn within(&mut self, micros: Range<u64>, due: Due) {
+        let micros = self.random(micros);
+        self.after(micros, due);
+    }
+
+    pub(crate) fn run_for(&mut self, micros: u64) -> Verdict {
+        let until = self.now + micros;
+        while let Some((at, due)) = self.agenda.pop(until) {
+            self.pass_to(at);
+            self.happen(due)?;
+        }
+        self.pass_to(until);
+        Ok(())
+    }
+
+    /// Runs until nothing is `lacking`, and answers how long that took.
+    pub(crate) fn wait(&mut self, limit: u64, lacking: impl Fn(&World) -> Option<String>) -> Verdict<u64> {
+        let begin = self.now;
+        while let Some(what) = lacking(self) {
+            if self.now - begin > limit {
+                return Err(format!("{what} after {} ms\n{}", limit / MS, self.picture()));
+            }
+            self.run_for(10 * MS)?;
+        }
+        Ok(self.now - begin)
+    }
+
+    fn pass_to(&mut self, at: u64) {
+        let micros = at - std::mem::replace(&mut self.now, at);
+        self.hosts.values_mut().for_each(|host| host.pass(micros));
+    }
+
+    fn happen(&mut self, due: Due) -> Verdict {
+        match due {
+            Due::Start(node) => self.start(node),
+            Due::Tick(pid) => self.tick(pid),
+            Due::Resume(pid) => self.resume(pid),
+            Due::Post(pid, event) => self.post(pid, event),
+            Due::Arrive(packet) => self.arrive(packet),
+            Due::Transfer(transfer) => self.transfer(transfer),
+            Due::Load => self.work(),
+            Due::Upkeep => self.upkeep(),
+            Due::Fault(fault) => self.strike(fault),
+        }
+    }
+
+    pub(crate) fn host(&mut self, node: NodeId) -> &mut Host {
+        self.hosts.get_mut(&node).expect("hosts are never taken away")
+    }
+
+    pub(crate) fn process(&mut self, pid: Pid) -> Option<&mut Process> {
+        self.host(pid.node).process.as_mut().filter(|process| process.pid == pid)
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = &Process> {
+        self.hosts.values().filter_map(|host| host.process.as_ref())
+    }
+
+    /// The process whose lease is valid.
+    pub(crate) fn leader(&self) -> Option<&Process> {
+        self.processes().find(|process| process.lease.as_ref().is_some_and(|lease| lease.is_valid()))
+    }
+
+    pub(crate) fn random(&mut self, range: Range<u64>) -> u64 {
+        self.rng.random_range(range)
+    }
+
+    pub(crate) fn chance(&mut self, percent: u64) -> bool {
+        percent > 0 && self.random(0..100) < percent
+    }
+
+    pub(crate) fn pick<T: Copy>(&mut self, of: &[T]) -> Option<T> {
+        (!of.is_empty()).then(|| of[self.rng.random_range(0..of.len())])
+    }
+
+    pub(crate) fn count(&mut self, what: Tally) {
+        self.report.count(what);
+        self.trace(&[what as u64]);
+    }
+
+    /// Hashes what happens, and when.
+    pub(crate) fn trace(&mut self, what: &[u64]) {
+        for number in what.iter().chain([&self.now]) {
+            self.report.trace = (self.report.trace.rotate_left(5) ^ number).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+
+    /// For whoever follows one seed with `PHANTOM_TRACE`.
+    pub(crate) fn tell(&self, what: std::fmt::Arguments<'_>) {
+        if self.tells {
+            eprintln!("{:10.3} {what}", self.now as f64 / MS as f64);
+        }
+    }
+}
