@@ -76,8 +76,10 @@ pub(crate) struct Group<W> {
     /// A split is on its way: whoever names keys has to look again where they are.
     splitting: bool,
     waiting: VecDeque<Waiting<W>>,
-    /// Newest ready that is written and not yet reported as persisted.
-    unpersisted: Option<u64>,
+    /// Newest ready that is written and not yet reported as persisted, and its term.
+    unpersisted: Option<(u64, u64)>,
+    /// The term that the log holds durably.
+    durable_term: u64,
 }
 
 /// What `collect` found to do for a group.
@@ -120,6 +122,7 @@ impl<W> Group<W> {
             kept: 0,
             candidacy: Candidacy::default(),
             queued: false,
+            durable_term: raw.raft.term,
             raw,
             splitting: false,
             waiting: VecDeque::new(),
@@ -133,6 +136,12 @@ impl<W> Group<W> {
 
     pub(crate) fn term(&self) -> u64 {
         self.raw.raft.term
+    }
+
+    /// The only voter leads before its log has taken the term. After a crash or a full disk it would lead in the same one
+    /// again: until the term is durable nobody must hear of it.
+    pub(crate) fn is_term_durable(&self) -> bool {
+        self.durable_term == self.term()
     }
 
     pub(crate) fn last_index(&self) -> u64 {
@@ -178,7 +187,7 @@ impl<W> Group<W> {
             return None;
         }
         let mut ready = self.raw.ready();
-        let collected = Collected {
+        let mut collected = Collected {
             hard_state: ready.hs().cloned(),
             must_sync: ready.must_sync(),
             committed: ready.take_committed_entries(),
@@ -186,7 +195,10 @@ impl<W> Group<W> {
             early: ready.take_messages(),
             late: ready.take_persisted_messages(),
         };
-        self.unpersisted = Some(ready.number());
+        if !self.is_term_durable() {
+            collected.late.append(&mut collected.early);
+        }
+        self.unpersisted = Some((ready.number(), self.term()));
         self.raw.mut_store().extend(&collected.entries);
         if let Some(hard_state) = &collected.hard_state {
             self.raw.mut_store().set_hard_state(hard_state.clone());
@@ -197,7 +209,8 @@ impl<W> Group<W> {
 
     /// Everything collected so far is durable.
     pub(crate) fn persisted(&mut self) {
-        if let Some(number) = self.unpersisted.take() {
+        if let Some((number, term)) = self.unpersisted.take() {
+            self.durable_term = term;
             self.raw.on_persist_ready(number);
         }
     }

@@ -57,7 +57,7 @@ impl<W> Driver<W> {
     pub(super) fn check_lead(&mut self, range: RangeId) {
         let Some(group) = self.groups.get(&range) else { return };
         if group.leads() {
-            if range == META && self.timers.led_term != group.term() {
+            if range == META && self.timers.led_term != group.term() && group.is_term_durable() {
                 self.take_office(group.term());
             }
             return;
