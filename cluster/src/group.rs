@@ -138,6 +138,10 @@ impl<W> Group<W> {
         self.raw.raft.term
     }
 
+    pub(crate) fn hard_state(&self) -> HardState {
+        self.raw.raft.hard_state()
+    }
+
     /// The only voter leads before its log has taken the term. After a crash or a full disk it would lead in the same one
     /// again: until the term is durable nobody must hear of it.
     pub(crate) fn is_term_durable(&self) -> bool {

@@ -207,6 +207,9 @@ impl<W> Driver<W> {
             refused.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
             group.lead = if is_alone && old.lead == Lead::Served { Lead::Served } else { Lead::None };
             group.queued = old.queued;
+            // Raft takes this commit index for written. A change of the replicas must not be in the log without the news
+            // that the one before is committed: after a crash the node would stand with voters of two changes ago.
+            self.work.task.hard_states.insert(range, group.hard_state());
             self.groups.insert(range, group);
         }
         if !is_alone {
