@@ -87,10 +87,10 @@ impl<W> Driver<W> {
     fn delay(&self, promise: Promise, now: Duration) -> Duration {
         let mut order = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         order.sort_by_key(|id| {
-            (Some(*id) != promise.successor, Some(*id) == promise.to, !self.is_active(*id), *id)
+            (Some(*id) != promise.successor, Some(*id) == promise.to, self.unwillingness(*id), *id)
         });
         let rank = order.iter().position(|id| *id == self.node).unwrap_or(order.len());
-        let is_reluctant = now < self.timers.reluctant_until || !self.is_active(self.node);
+        let is_reluctant = now < self.timers.reluctant_until || self.unwillingness(self.node) > 0;
         let is_named = promise.successor == Some(self.node);
         RANK_DELAY * rank as u32 + if is_reluctant && !is_named { RELUCTANCE } else { Duration::ZERO }
     }

@@ -169,18 +169,24 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Voters that could lead now; those that drain only if there is no other.
+    /// The voters that could lead now and are most willing to. A node that drains gives the lead only to a more willing
+    /// one, which would not hand it back.
     fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
         let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         live.retain(|node| *node != self.node && self.is_live(*node));
-        if live.iter().any(|node| self.is_active(*node)) {
-            live.retain(|node| self.is_active(*node));
-        }
+        let least = live.iter().map(|node| self.unwillingness(*node)).min();
+        let is_better = least == Some(0) || least < Some(self.unwillingness(self.node));
+        live.retain(|node| is_better && Some(self.unwillingness(*node)) == least);
         live.into_iter()
     }
 
-    pub(super) fn is_active(&self, node: NodeId) -> bool {
-        self.shared.members.all().get(&node).is_none_or(|member| member.state == MemberState::Active)
+    /// To lead: zero for a node that is active.
+    pub(super) fn unwillingness(&self, node: NodeId) -> u8 {
+        match self.shared.members.all().get(&node).map(|member| member.state) {
+            None | Some(MemberState::Active) => 0,
+            Some(MemberState::Draining) => 1,
+            Some(MemberState::Decommissioning | MemberState::Removed) => 2,
+        }
     }
 
     /// The node stops: nobody has to wait for its promises to run out.
