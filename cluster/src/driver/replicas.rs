@@ -2,11 +2,13 @@
 //!
 //! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly:
 //! raft may forget to by itself. No step is remembered: whoever leads looks at what there is, and takes the next one.
+//!
+//! Who can win the meta group must be able to win the others. So a node gets its vote there last, and loses it there first.
 
 use std::collections::BTreeSet;
 
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
-use storage::engine::Engine as _;
+use storage::engine::{Engine as _, RangeId};
 
 use super::Driver;
 use crate::group::Lead;
@@ -16,6 +18,7 @@ use crate::placement::{self, Candidate, Health};
 use crate::{Descriptor, NodeId, Result};
 
 /// What every range should have.
+#[derive(Clone)]
 struct Wanted {
     voters: BTreeSet<NodeId>,
     /// The voters too.
@@ -26,19 +29,26 @@ impl<W> Driver<W> {
     pub(super) fn place_replicas(&mut self) {
         let Some(wanted) = self.lease().and_then(|_| self.wanted()) else { return };
         let ranges = self.shared.ranges.all();
-        let is_settled = |d: &Descriptor| {
-            d.former_voters().is_empty() && wanted.voters == d.voters().into_iter().collect()
-        };
-        // Who can win the meta group must be able to win the others: it changes its voters last.
-        let others_settled =
-            ranges.values().all(|descriptor| descriptor.range == META || is_settled(descriptor));
-        for (range, descriptor) in ranges {
-            let is_free = self.groups.get(&range).is_some_and(|g| g.lead == Lead::Served && !g.is_changing());
-            let Some(change) = next_change(&descriptor, &wanted).filter(|_| is_free) else { continue };
-            if range != META || others_settled || change.enter_joint().is_none() {
-                self.with_group(range, |group| group.propose_change(change));
+        let Some(meta) = ranges.get(&META).filter(|_| self.can_change(META)) else { return };
+        let mut with_meta = wanted.clone();
+        with_meta.voters.extend(meta.voters().into_iter().chain(meta.former_voters()));
+        with_meta.replicas.extend(&with_meta.voters);
+        let mut others_are_ready = true;
+        for (range, descriptor) in ranges.iter().filter(|(range, _)| **range != META) {
+            let (can_change, change) = (self.can_change(*range), next_change(descriptor, &with_meta));
+            others_are_ready &= can_change && change.is_none();
+            if let Some(change) = change.filter(|_| can_change) {
+                self.with_group(*range, |group| group.propose_change(change));
             }
         }
+        let is_due = |change: &ConfChangeV2| others_are_ready || change.enter_joint().is_none();
+        if let Some(change) = next_change(meta, &wanted).filter(is_due) {
+            self.with_group(META, |group| group.propose_change(change));
+        }
+    }
+
+    fn can_change(&self, range: RangeId) -> bool {
+        self.groups.get(&range).is_some_and(|group| group.lead == Lead::Served && !group.is_changing())
     }
 
     fn wanted(&self) -> Option<Wanted> {
