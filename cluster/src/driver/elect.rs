@@ -24,6 +24,8 @@ pub(super) struct Timers {
     /// The last term in which this node has won the meta group, and when.
     pub(super) led_term: u64,
     pub(super) elected_at: Duration,
+    /// Since when it lacks the lead of some range.
+    pub(super) gathers_since: Option<Duration>,
     pub(super) reluctant_until: Duration,
     pub(super) full_told_at: Option<Duration>,
     ticked_at: Option<Duration>,
@@ -43,11 +45,7 @@ impl<W> Driver<W> {
         match self.office {
             Office::Following => self.stand_if_due(now),
             Office::Leaving { .. } => self.leave_when_followed(),
-            Office::Gathering if self.cannot_gather(now) => {
-                tracing::warn!("this node gives up the lead: it is too far behind in some range");
-                self.give_way();
-            }
-            Office::Gathering | Office::Opening | Office::Serving(_) => self.gather(),
+            Office::Gathering | Office::Opening | Office::Serving(_) => self.gather_or_give_way(now),
         }
         self.serve_new_ranges();
         if self.timers.follow_up_at <= now && self.network.is_some() {
@@ -64,9 +62,28 @@ impl<W> Driver<W> {
         }
     }
 
-    fn cannot_gather(&self, now: Duration) -> bool {
-        let is_late = self.timers.elected_at + GATHER_LIMIT < now && self.transfers.is_empty();
-        is_late && !self.groups.values().all(Group::leads) && !self.is_alone()
+    /// Also under a lease: the range of a split may have gone to a node that had not heard of that lease.
+    fn gather_or_give_way(&mut self, now: Duration) {
+        if !self.cannot_gather(now) {
+            return self.gather();
+        }
+        tracing::warn!("this node gives up the lead: it is too far behind in some range");
+        self.give_way();
+    }
+
+    /// Whether some range has withstood this node for too long. A snapshot may be what it takes: one that is on its way is
+    /// waited for, and one that has arrived earns more time.
+    pub(super) fn is_overdue(&self, now: Duration) -> bool {
+        self.timers.gathers_since.is_some_and(|since| since + GATHER_LIMIT < now)
+    }
+
+    fn cannot_gather(&mut self, now: Duration) -> bool {
+        if self.groups.values().all(Group::leads) || self.is_alone() {
+            self.timers.gathers_since = None;
+            return false;
+        }
+        self.timers.gathers_since.get_or_insert(now);
+        self.is_overdue(now) && !self.transfers.keys().any(|node| self.is_receiving(*node))
     }
 
     fn stand_if_due(&mut self, now: Duration) {

@@ -77,7 +77,7 @@ impl<W> Driver<W> {
             self.with_group(range, Group::ping);
         }
         for node in live {
-            if !self.transfers.contains_key(&node) && self.needs_snapshot(node) {
+            if !self.transfers.contains_key(&node) && !self.is_overdue(now) && self.needs_snapshot(node) {
                 self.send_snapshot(node);
             }
         }
@@ -112,6 +112,7 @@ impl<W> Driver<W> {
     pub(super) fn snapshot_sent(&mut self, to: NodeId, installed: bool) {
         let Some(transfer) = self.transfers.get_mut(&to) else { return };
         transfer.ended_at = Some(self.env.mono());
+        self.timers.gathers_since.take_if(|_| installed);
         Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
         for (range, state) in transfer.marks.clone() {
             self.with_group(range, |group| match group.leads() {

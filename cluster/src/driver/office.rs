@@ -77,6 +77,7 @@ impl<W> Driver<W> {
 
     fn take_office(&mut self, term: u64) {
         (self.timers.led_term, self.timers.elected_at) = (term, self.env.mono());
+        self.timers.gathers_since = None;
         if self.lease().is_none() || !self.is_alone() {
             self.leave_groups(|group| group.range != META);
             self.office = Office::Gathering;
