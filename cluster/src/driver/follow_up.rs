@@ -57,7 +57,9 @@ impl<W> Driver<W> {
 
     /// Whether a snapshot is on its way to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
     pub(super) fn is_receiving(&self, node: NodeId) -> bool {
-        self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
+        // A follower answers whoever leads, however long its last transfer hangs.
+        !matches!(self.office, Office::Following)
+            && self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
     }
 
     /// Groups whose live replicas have everything stay silent.
