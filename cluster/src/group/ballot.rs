@@ -35,6 +35,10 @@ impl<W> Group<W> {
         }
         // Raft refuses answers of nodes that are no replicas any more.
         let _ = self.raw.step(message);
+        // raft 0.7.0 lets a late refusal take it behind what the replica is known to hold, even behind the log's beginning.
+        if let Some(progress) = self.raw.raft.mut_prs().get_mut(from.0) {
+            progress.next_idx = progress.next_idx.max(progress.matched + 1);
+        }
         let (raft, candidacy) = (&self.raw.raft, &mut self.candidacy);
         if raft.leader_id != INVALID_ID {
             candidacy.votes = 0;
