@@ -4,7 +4,7 @@ use cluster::NodeId;
 use cluster::driver::Event;
 use storage::vfs::Faults;
 
-use crate::host::Ending;
+use crate::host::{Ending, Process};
 use crate::net::Weather;
 use crate::operator::{LEAST_NODES, MOST_NODES};
 use crate::report::Tally;
@@ -12,20 +12,36 @@ use crate::world::{Due, MS, SECOND, Verdict, World};
 
 const HOUR_MILLIS: u64 = 3_600_000;
 
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Kind {
+    Weather, Partition, OneWay, Ring, Pause, Drift, Jump, Stall, Full, CutSoon, End(Ending), CutAll, RestartAround,
+    HandOver, Split, Member, Resize, LoseVoter, Audit,
+}
+
+/// With their weights.
+const KINDS: [(Kind, usize); 21] = [
+    (Kind::Weather, 10), (Kind::Partition, 6), (Kind::OneWay, 5), (Kind::Ring, 4), (Kind::Pause, 5), (Kind::Drift, 6),
+    (Kind::Jump, 3), (Kind::Stall, 5), (Kind::Full, 7), (Kind::CutSoon, 5), (Kind::End(Ending::Kill), 4),
+    (Kind::End(Ending::Clean), 3), (Kind::End(Ending::PowerCut), 4), (Kind::CutAll, 2), (Kind::RestartAround, 2),
+    (Kind::HandOver, 5), (Kind::Split, 5), (Kind::Member, 12), (Kind::Resize, 3), (Kind::LoseVoter, 7), (Kind::Audit, 3),
+];
+
 pub(crate) enum Fault {
     /// One of the storm that ends then.
-    Next {
-        storm_until: u64,
-    },
+    Next { storm_until: u64, kinds: Vec<Kind> },
     Reconnect(Vec<(NodeId, NodeId)>),
     Calm,
     Room(NodeId),
 }
 
 impl World {
+    /// Most storms know a few kinds of fault only, which then pile up.
     pub(crate) fn storm(&mut self, micros: u64) -> Verdict {
         self.storm_until = self.now + micros;
-        self.after(0, Due::Fault(Fault::Next { storm_until: self.storm_until }));
+        let share = self.pick(&[20, 40, 100]).expect("there are some");
+        let chosen = KINDS.into_iter().filter(|(kind, _)| matches!(kind, Kind::Audit) || self.chance(share));
+        let kinds = chosen.flat_map(|(kind, weight)| vec![kind; weight]).collect();
+        self.after(0, Due::Fault(Fault::Next { storm_until: self.storm_until, kinds }));
         self.run_for(micros)
     }
 
@@ -45,10 +61,10 @@ impl World {
 
     pub(crate) fn strike(&mut self, fault: Fault) -> Verdict {
         match fault {
-            Fault::Next { storm_until } if self.now < storm_until => {
+            Fault::Next { storm_until, kinds } if self.now < storm_until => {
                 let longest = if self.chance(40) { 60 * MS } else { 1100 * MS };
-                self.within(100..longest, Due::Fault(fault));
-                return self.any_fault();
+                self.any_fault(&kinds)?;
+                self.within(100..longest, Due::Fault(Fault::Next { storm_until, kinds }));
             }
             Fault::Next { .. } => {}
             Fault::Reconnect(links) => self.net.cut.retain(|link| !links.contains(link)),
@@ -63,36 +79,34 @@ impl World {
         self.hosts.iter().filter(|(_, host)| host.down_until != u64::MAX).map(|(node, _)| *node).collect()
     }
 
-    fn any_fault(&mut self) -> Verdict {
+    fn any_fault(&mut self, kinds: &[Kind]) -> Verdict {
         let anybody = self.pick(&self.nodes()).expect("a majority stays");
-        let leads = |process: &&crate::host::Process| !process.driver.leads().is_empty();
+        let leads = |process: &&Process| !process.driver.leads().is_empty();
         let leaders: Vec<NodeId> = self.processes().filter(leads).map(|process| process.pid.node).collect();
         let node = self.pick(&leaders).filter(|_| self.chance(40)).unwrap_or(anybody);
         let longest = self.pick(&[50 * MS, 700 * MS, 2 * SECOND, 5 * SECOND]).expect("there are some");
-        let (lasts, kind) = (self.random(MS..longest), self.random(0..100));
-        self.tell(format_args!("fault {kind} at node {} for {} ms", node.0, lasts / MS));
+        let (lasts, kind) = (self.random(MS..longest), self.pick(kinds).expect("a storm has some"));
+        self.tell(format_args!("{kind:?} at node {} for {} ms", node.0, lasts / MS));
         match kind {
-            0..8 => self.turn_weather(lasts),
-            8..14 => self.partition(node, lasts),
-            14..19 => self.partition_one_way(node, lasts),
-            19..23 => self.ring(lasts),
-            23..28 => self.pause(node, lasts),
-            28..34 => self.drift(node),
-            34..37 => self.jump(node),
-            37..42 => self.stall_disk(node, lasts),
-            42..49 => self.fill_disk(node, lasts),
-            49..54 => self.cut_power_soon(node),
-            54..58 => return self.end(node, Ending::Kill, lasts),
-            58..61 => return self.end(node, Ending::Clean, lasts),
-            61..65 => return self.end(node, Ending::PowerCut, lasts),
-            65..67 => return self.cut_all(),
-            67..69 => return self.restart_around(node, lasts),
-            69..73 => return self.hand_over(node),
-            73..78 => return self.split(),
-            78..88 => return self.change_member(),
-            88..91 => self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize,
-            91..97 => return self.lose_voter(),
-            _ => return self.audit_all(),
+            Kind::Weather => self.turn_weather(lasts),
+            Kind::Partition => self.partition(node, lasts),
+            Kind::OneWay => self.partition_one_way(node, lasts),
+            Kind::Ring => self.ring(lasts),
+            Kind::Pause => self.pause(node, lasts),
+            Kind::Drift => self.drift(node),
+            Kind::Jump => self.jump(node),
+            Kind::Stall => self.stall_disk(node, lasts),
+            Kind::Full => self.fill_disk(node, lasts),
+            Kind::CutSoon => self.cut_power_soon(node),
+            Kind::End(ending) => return self.end(node, ending, lasts),
+            Kind::CutAll => return self.cut_all(),
+            Kind::RestartAround => return self.restart_around(node, lasts),
+            Kind::HandOver => return self.hand_over(),
+            Kind::Split => return self.split(),
+            Kind::Member => return self.change_member(),
+            Kind::Resize => self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize,
+            Kind::LoseVoter => return self.lose_voter(),
+            Kind::Audit => return self.audit_all(),
         }
         Ok(())
     }
@@ -196,8 +210,8 @@ impl World {
         others.try_for_each(|other| self.end(other, Ending::Kill, MS))
     }
 
-    fn hand_over(&mut self, node: NodeId) -> Verdict {
-        let Some(leader) = self.leader().map(|leader| leader.pid) else { return self.audit(node) };
+    fn hand_over(&mut self) -> Verdict {
+        let Some(leader) = self.leader().map(|leader| leader.pid) else { return Ok(()) };
         self.count(Tally::HandOver);
         self.post(leader, Event::HandOver)
     }

@@ -58,10 +58,8 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 fn seeds(part: u64) -> Range<u64> {
-    match number("PHANTOM_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("PHANTOM_SEEDS").unwrap_or(DEFAULT_SEEDS).div_ceil(part),
-    }
+    let (first, count) = number("PHANTOM_SEED").map_or((0, DEFAULT_SEEDS), |seed| (seed, 1));
+    first..first + number("PHANTOM_SEEDS").unwrap_or(count).div_ceil(part)
 }
 
 /// Runs all of the seeds, and then fails for those that have.

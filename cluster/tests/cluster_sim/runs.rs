@@ -14,7 +14,7 @@ use crate::world::{MS, SECOND, Setup, Verdict, World};
 const LAST_STORM: u64 = 55 * SECOND;
 const RUN: u64 = 60 * SECOND;
 /// From the end of a storm until every range commits.
-const COMMITS_WITHIN: u64 = 8 * SECOND;
+const COMMITS_WITHIN: u64 = 4 * SECOND;
 /// From then until the members have joined, left, and are replaced.
 const PLACED_WITHIN: u64 = 10 * SECOND;
 const CONVERGED_WITHIN: u64 = 3 * SECOND;
@@ -49,7 +49,7 @@ impl World {
         self.run_for(0)?;
         if self.can_spare_one() && self.chance(50) {
             let node = self.pick(&self.nodes()).expect("a majority stays");
-            self.end(node, Ending::Kill, 2 * COMMITS_WITHIN)?;
+            self.end(node, Ending::Kill, RUN)?;
         }
         let took = self.wait_for_commits(COMMITS_WITHIN)?;
         self.report.recoveries.0.push(took);
