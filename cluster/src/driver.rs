@@ -325,6 +325,10 @@ impl<W> Driver<W> {
                 ProposeError::LeadLost
             }
             _ if names_files && self.network.is_some() => ProposeError::LocalFiles,
+            // After a recovery the allocator of ids may know less than the ranges do.
+            _ if matches!(&command, Command::Split(split) if self.groups.contains_key(&split.child)) => {
+                ProposeError::RangeChanged
+            }
             _ if !self.is_current(route) => ProposeError::RangeChanged,
             Some(Lead::Served) => {
                 return self.propose(route.range, command, Origin::Client(waiter));
