@@ -199,6 +199,7 @@ impl<W> Group<W> {
             early: ready.take_messages(),
             late: ready.take_persisted_messages(),
         };
+        self.tell_cut(&mut collected.early);
         if !self.is_term_durable() {
             collected.late.append(&mut collected.early);
         }

@@ -77,13 +77,21 @@ impl<W> Driver<W> {
         self.timers.gathers_since.is_some_and(|since| since + GATHER_LIMIT < now)
     }
 
+    /// A node that has won a range for this one cannot bring it up to date, and the meta group is passed on to the others.
+    fn is_hopeless(&self) -> bool {
+        let is_stuck = |group: &Group<W>| group.is_left_behind() && group.has_leader();
+        self.groups.get(&META).is_some_and(|meta| meta.lead != Lead::None)
+            && self.groups.values().any(is_stuck)
+    }
+
     fn cannot_gather(&mut self, now: Duration) -> bool {
         if self.groups.values().all(Group::leads) || self.is_alone() {
             self.timers.gathers_since = None;
             return false;
         }
         self.timers.gathers_since.get_or_insert(now);
-        self.is_overdue(now) && !self.transfers.keys().any(|node| self.is_receiving(*node))
+        (self.is_overdue(now) || self.is_hopeless())
+            && !self.transfers.keys().any(|node| self.is_receiving(*node))
     }
 
     fn stand_if_due(&mut self, now: Duration) {
@@ -109,7 +117,13 @@ impl<W> Driver<W> {
         let rank = order.iter().position(|id| *id == self.node).unwrap_or(order.len());
         let is_reluctant = now < self.timers.reluctant_until || self.unwillingness(self.node) > 0;
         let is_named = promise.successor == Some(self.node);
-        RANK_DELAY * rank as u32 + if is_reluctant && !is_named { RELUCTANCE } else { Duration::ZERO }
+        let reasons = u32::from(is_reluctant && !is_named) + u32::from(self.is_left_behind());
+        RANK_DELAY * rank as u32 + RELUCTANCE * reasons
+    }
+
+    /// It may well win the meta group, whose log is short; but only a leader sends snapshots.
+    fn is_left_behind(&self) -> bool {
+        self.groups.values().any(Group::is_left_behind)
     }
 
     /// Steps the meta group with something that may make it vote, if it is free to.

@@ -22,6 +22,8 @@ pub(super) struct Candidacy {
     ahead: Vec<NodeId>,
     /// How often it has asked one of those to stand.
     appeals: usize,
+    /// The last leader that it has heard of holds no entries up to here.
+    cut: u64,
 }
 
 impl<W> Group<W> {
@@ -32,6 +34,9 @@ impl<W> Group<W> {
         let is_refusal = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;
         if is_refusal && message.term <= raft.term && !self.candidacy.ahead.contains(&from) {
             self.candidacy.ahead.push(from);
+        }
+        if message.msg_type == MessageType::MsgHeartbeat && message.term >= raft.term {
+            self.candidacy.cut = message.index;
         }
         // Raft refuses answers of nodes that are no replicas any more.
         let _ = self.raw.step(message);
@@ -48,6 +53,15 @@ impl<W> Group<W> {
             candidacy.not_before = now + ELECTION * (1 << candidacy.votes.min(MOST_DOUBLINGS)) + stagger;
             candidacy.votes += 1;
         }
+    }
+
+    /// Whether it lacks entries that its leader has let go: it cannot win before it has had a snapshot.
+    pub(crate) fn is_left_behind(&self) -> bool {
+        self.last_index() < self.candidacy.cut
+    }
+
+    pub(crate) fn has_leader(&self) -> bool {
+        self.raw.raft.leader_id != INVALID_ID
     }
 
     pub(crate) fn is_voter(&self) -> bool {

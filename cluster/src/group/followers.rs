@@ -1,6 +1,6 @@
 //! What the leader of a group knows of the other replicas, and how it changes who they are.
 
-use raft::eraftpb::ConfChangeV2;
+use raft::eraftpb::{ConfChangeV2, Message, MessageType};
 use raft::{Progress, ProgressState};
 
 use super::Group;
@@ -34,6 +34,14 @@ impl<W> Group<W> {
     pub(crate) fn has_left_behind(&self, node: NodeId) -> bool {
         let first = self.raw.raft.raft_log.first_index();
         self.raw.raft.prs().get(node.0).is_some_and(|progress| progress.next_idx < first)
+    }
+
+    /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, tells
+    /// up to where the log is gone.
+    pub(super) fn tell_cut(&self, messages: &mut [Message]) {
+        for heartbeat in messages.iter_mut().filter(|m| m.msg_type == MessageType::MsgHeartbeat) {
+            heartbeat.index = self.raw.raft.raft_log.first_index() - 1;
+        }
     }
 
     /// Tells the replicas what is committed; their answers bring what was lost on its way again.
