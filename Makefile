@@ -29,6 +29,7 @@ ROUNDS     ?= 200
 CANCELS    ?= 2000
 CUTS       ?= 1000
 SEEDS      ?= 500
+CLUSTERS   ?= 1000
 LIVES      ?= 1000
 CASES      ?= 100000
 BENCH_ARGS ?=
@@ -60,7 +61,7 @@ help: ## this list
 	@echo "make crash-loop     kill -9 rounds under load          ROUNDS=$(ROUNDS)   about 12 minutes,"
 	@echo "                    then cancelled commits            CANCELS=$(CANCELS)   about 5 minutes"
 	@echo "make powercut       power cuts of the real binary      CUTS=$(CUTS)   about 45 minutes"
-	@echo "make sim            the deterministic simulator: disks SEEDS=$(SEEDS), transactions LIVES=$(LIVES)"
+	@echo "make sim            the deterministic simulator: disks SEEDS=$(SEEDS), several nodes CLUSTERS=$(CLUSTERS), transactions LIVES=$(LIVES)"
 	@echo "make log-cases      crash cases of log and engines     CASES=$(CASES)"
 	@echo "make histories      looks for the anomalies that an isolation level forbids, under kill -9, and proves that it can find some"
 	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
@@ -191,6 +192,7 @@ query-memory: build
 
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
+	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
 	PHANTOM_SEEDS=$(LIVES) $(call RUN_CARGO,test) --lib -- --nocapture testing::lives testing::crashes
 
 log-cases: setup

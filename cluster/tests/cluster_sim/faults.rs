@@ -10,25 +10,64 @@ use crate::operator::{LEAST_NODES, MOST_NODES};
 use crate::report::Tally;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
+/// Thousandths by which a clock may run fast or slow.
+pub(crate) const MOST_DRIFT: u64 = 50;
 const HOUR_MILLIS: u64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
-    Weather, Partition, OneWay, Ring, Pause, Drift, Jump, Stall, Full, CutSoon, End(Ending), CutAll, RestartAround,
-    HandOver, Split, Member, Resize, LoseVoter, Audit,
+    Weather,
+    Partition,
+    OneWay,
+    Ring,
+    Pause,
+    Drift,
+    Jump,
+    Stall,
+    Full,
+    CutSoon,
+    End(Ending),
+    CutAll,
+    RestartAround,
+    HandOver,
+    Split,
+    Member,
+    Resize,
+    LoseVoter,
+    Audit,
 }
 
 /// With their weights.
 const KINDS: [(Kind, usize); 21] = [
-    (Kind::Weather, 10), (Kind::Partition, 6), (Kind::OneWay, 5), (Kind::Ring, 4), (Kind::Pause, 5), (Kind::Drift, 6),
-    (Kind::Jump, 3), (Kind::Stall, 5), (Kind::Full, 7), (Kind::CutSoon, 5), (Kind::End(Ending::Kill), 4),
-    (Kind::End(Ending::Clean), 3), (Kind::End(Ending::PowerCut), 4), (Kind::CutAll, 2), (Kind::RestartAround, 2),
-    (Kind::HandOver, 5), (Kind::Split, 5), (Kind::Member, 12), (Kind::Resize, 3), (Kind::LoseVoter, 7), (Kind::Audit, 3),
+    (Kind::Weather, 10),
+    (Kind::Partition, 6),
+    (Kind::OneWay, 5),
+    (Kind::Ring, 4),
+    (Kind::Pause, 5),
+    (Kind::Drift, 6),
+    (Kind::Jump, 3),
+    (Kind::Stall, 5),
+    (Kind::Full, 7),
+    (Kind::CutSoon, 5),
+    (Kind::End(Ending::Kill), 4),
+    (Kind::End(Ending::Clean), 3),
+    (Kind::End(Ending::PowerCut), 4),
+    (Kind::CutAll, 2),
+    (Kind::RestartAround, 2),
+    (Kind::HandOver, 5),
+    (Kind::Split, 5),
+    (Kind::Member, 12),
+    (Kind::Resize, 3),
+    (Kind::LoseVoter, 7),
+    (Kind::Audit, 3),
 ];
 
 pub(crate) enum Fault {
     /// One of the storm that ends then.
-    Next { storm_until: u64, kinds: Vec<Kind> },
+    Next {
+        storm_until: u64,
+        kinds: Vec<Kind>,
+    },
     Reconnect(Vec<(NodeId, NodeId)>),
     Calm,
     Room(NodeId),
@@ -104,7 +143,9 @@ impl World {
             Kind::HandOver => return self.hand_over(),
             Kind::Split => return self.split(),
             Kind::Member => return self.change_member(),
-            Kind::Resize => self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize,
+            Kind::Resize => {
+                self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize
+            }
             Kind::LoseVoter => return self.lose_voter(),
             Kind::Audit => return self.audit_all(),
         }
@@ -164,9 +205,9 @@ impl World {
 
     /// Mostly to the very edge of what is allowed.
     fn drift(&mut self, node: NodeId) {
-        let most = self.setup.drift;
-        let any = self.random(1000 - most..1000 + most + 1);
-        self.host(node).rate = self.pick(&[1000 - most, 1000 + most, any]).expect("there are some");
+        let (slow, fast) = (1000 - MOST_DRIFT, 1000 + MOST_DRIFT);
+        let any = self.random(slow..fast);
+        self.host(node).rate = self.pick(&[slow, fast, any]).expect("there are some");
         self.count(Tally::Drift);
     }
 

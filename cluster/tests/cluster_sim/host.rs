@@ -177,7 +177,7 @@ impl World {
 
     /// As with a real process, the monotonic clock begins at zero.
     pub(crate) fn open(&mut self, node: NodeId) -> Result<Process, Error> {
-        let (planted, millis) = (self.setup.planted, (self.now / MS).cast_signed());
+        let (planted, millis) = (self.planted, (self.now / MS).cast_signed());
         let host = self.host(node);
         let (clock, wire) = (Arc::new(Clock::new()), Arc::new(Wire::default()));
         clock.jump(millis + host.wall_offset_millis);

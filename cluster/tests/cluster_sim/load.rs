@@ -101,8 +101,8 @@ impl World {
         let is_old = self.process(pid).and_then(|p| Some(p.driver.lease()?.term()))
             > Some(self.ledger.commands[id as usize].term);
         let (tally, verdict) = match answer {
-            // A node that is alone would do no harm with it; the followers are the proof.
-            Ok(_) if names_file && self.setup.planted.is_some() => return Ok(()),
+            // The planted fault is for the followers to show.
+            Ok(_) if names_file && self.planted.is_some() => return Ok(()),
             Err(ProposeError::LocalFiles) if names_file => {
                 (Tally::FilesRefused, self.ledger.refused(id, ProposeError::LocalFiles))
             }

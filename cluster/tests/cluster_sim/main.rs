@@ -20,7 +20,7 @@
 //! the votes are where they belong. No node stops but by a fault that was put in.
 //!
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
-//! `PHANTOM_SEED=n` runs one, and with `PHANTOM_TRACE=1` tells every fault and message.
+//! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` tells every fault and message.
 
 mod checks;
 #[path = "../sim/clock.rs"]
@@ -41,9 +41,10 @@ mod world;
 use std::ops::Range;
 
 use cluster::driver::PlantedBug;
+use faults::MOST_DRIFT;
 use report::{Report, Tally, Times};
 use runs::{Mishap, run};
-use world::{MS, SECOND, Setup, Verdict, World};
+use world::{MS, SECOND, Verdict, World};
 
 const DEFAULT_SEEDS: u64 = 60;
 /// One seed of so many is run twice.
@@ -64,7 +65,7 @@ fn seeds(part: u64) -> Range<u64> {
 
 /// Runs all of the seeds, and then fails for those that have.
 fn passes<T>(seeds: Range<u64>, course: impl Fn(&mut World) -> Verdict<T>) -> Vec<T> {
-    let verdicts = seeds.map(|seed| run(seed, Setup::default(), &course));
+    let verdicts = seeds.map(|seed| run(seed, None, &course));
     let (good, bad): (Vec<_>, Vec<_>) = verdicts.partition(Result::is_ok);
     let bad: Vec<String> = bad.into_iter().filter_map(Result::err).collect();
     assert!(bad.is_empty(), "{} seeds failed:\n{}", bad.len(), bad.join("\n"));
@@ -93,13 +94,14 @@ fn seeds_hold_the_invariants() {
 /// The bounds are in virtual time, which no load of the machine moves.
 #[test]
 fn another_node_takes_over() {
-    use Mishap::{Deaf, DiskStall, HandOver, Kill, Mute, Partition, Pause};
+    use Mishap::{Deaf, DiskFull, DiskStall, HandOver, Kill, Mute, Partition, Pause};
     let bounds = [
         (Kill, SECOND),
         (Pause, SECOND),
         (Partition, SECOND),
         (Mute, SECOND),
         (DiskStall, SECOND),
+        (DiskFull, SECOND),
         (Deaf, 2 * SECOND),
         (HandOver, 200 * MS),
     ];
@@ -116,10 +118,10 @@ fn another_node_takes_over() {
 
 #[test]
 fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
-    use Mishap::{Deaf, DiskStall, Kill, Mute, Partition, Pause};
+    use Mishap::{Deaf, DiskFull, DiskStall, Kill, Mute, Partition, Pause};
     passes(seeds(CALM_PART), |world| {
         world.found()?;
-        [Kill, Pause, DiskStall, Partition, Deaf, Mute, Kill]
+        [Kill, Pause, DiskStall, DiskFull, Partition, Deaf, Mute, Kill]
             .into_iter()
             .try_for_each(|m| world.follower_returns(m))
     });
@@ -134,47 +136,46 @@ fn one_node_is_recovered_alone_and_others_join_it() {
 }
 
 /// One of the first seeds must break a promise, and say so in one of these words.
-fn caught(setup: Setup, words: &[&str]) {
-    let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, setup, World::storms).err());
+fn caught(bug: PlantedBug, words: &[&str]) {
+    let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, Some(bug), World::storms).err());
     let found = broken.find(|why| words.iter().any(|word| why.contains(word)));
-    eprintln!("{:?}: {}", setup.planted, found.unwrap_or_else(|| panic!("not seen in {BUG_SEEDS} seeds")));
-}
-
-fn planted(bug: PlantedBug) -> Setup {
-    Setup { planted: Some(bug), ..Setup::default() }
+    eprintln!("{bug:?}: {}", found.unwrap_or_else(|| panic!("{bug:?} was not seen in {BUG_SEEDS} seeds")));
 }
 
 #[test]
 fn an_acknowledgement_before_the_sync_is_caught() {
-    caught(planted(PlantedBug::AckBeforeSync), &["I2", "I3", "older than what the node has acknowledged"]);
+    caught(PlantedBug::AckBeforeSync, &["I2", "I3", "older than what the node has acknowledged"]);
 }
 
 #[test]
 fn files_that_travel_by_name_are_caught() {
-    caught(planted(PlantedBug::FilesByName), &["I2", "name of a staged file"]);
+    caught(PlantedBug::FilesByName, &["I2", "name of a staged file"]);
 }
 
 #[test]
 fn a_proposal_under_another_lease_is_caught() {
-    caught(planted(PlantedBug::TermUnchecked), &["I6"]);
+    caught(PlantedBug::TermUnchecked, &["I6"]);
 }
 
 #[test]
 fn a_lease_that_never_lapses_is_caught() {
-    caught(planted(PlantedBug::LeaseNeverLapses), &["I4"]);
+    caught(PlantedBug::LeaseNeverLapses, &["I4"]);
 }
 
 #[test]
 fn a_promise_forgotten_in_a_restart_is_caught() {
-    caught(planted(PlantedBug::RestartForgetsPromise), &["I4"]);
+    caught(PlantedBug::RestartForgetsPromise, &["I4"]);
 }
 
 #[test]
 fn an_entry_that_is_sent_and_refused_is_caught() {
-    caught(planted(PlantedBug::SentBeforeRefused), &["refused"]);
+    caught(PlantedBug::SentBeforeRefused, &["refused"]);
 }
 
 #[test]
-fn drift_beyond_the_margin_is_caught() {
-    caught(Setup { drift: 300, ..Setup::default() }, &["I4"]);
+fn leases_bear_the_drift_that_is_allowed_and_not_much_more() {
+    passes(seeds(CALM_PART), |world| world.drift_apart(MOST_DRIFT));
+    let mut broken =
+        (0..BUG_SEEDS).filter_map(|seed| run(seed, None, |w| w.drift_apart(2 * MOST_DRIFT)).err());
+    eprintln!("twice the drift: {}", broken.find(|why| why.contains("I4")).expect("two leases at once"));
 }

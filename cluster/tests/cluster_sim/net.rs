@@ -67,6 +67,8 @@ pub(crate) struct Net {
     pub(crate) weather: Weather,
     /// Nothing passes from the first node to the second.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
+    /// Snapshots, by sender and receiver, for whose installation the sender waits.
+    pub(crate) installs: Vec<(Pid, Pid)>,
     /// When the last packet of a connection arrives; pulses have their own.
     busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
 }

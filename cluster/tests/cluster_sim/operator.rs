@@ -21,24 +21,18 @@ pub(crate) struct Operator {
     changing: Vec<(Pid, Term)>,
     /// A voter that is gone for good, until it has lost its vote.
     dead_voter: Option<NodeId>,
-    /// Snapshots, by sender and receiver, for whose installation the sender waits.
-    pub(crate) installs: Vec<(Pid, Pid)>,
 }
 
 impl Operator {
     pub(crate) fn new(nodes: usize, has_zones: bool) -> Operator {
-        Operator { nodes, has_zones, changing: vec![], dead_voter: None, installs: vec![] }
+        Operator { nodes, has_zones, changing: vec![], dead_voter: None }
     }
 }
 
 impl World {
     pub(crate) fn upkeep(&mut self) -> Verdict {
         self.after(100 * MS, Due::Upkeep);
-        for (from, to) in self.operator.installs.clone() {
-            if self.process(to).is_none() {
-                self.installed(from, to, false)?;
-            }
-        }
+        self.give_up_installs()?;
         let Some(leader) = self.leader().filter(|leader| leader.paused_until <= self.now) else {
             return Ok(());
         };

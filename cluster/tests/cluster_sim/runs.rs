@@ -3,26 +3,30 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cluster::NodeId;
-use cluster::driver::Event;
+use cluster::driver::{Event, PlantedBug};
 
 use crate::host::Ending;
 use crate::operator::{LEAST_NODES, MOST_NODES};
-use crate::report::Report;
-use crate::world::{MS, SECOND, Setup, Verdict, World};
+use crate::report::{Report, Tally};
+use crate::world::{MS, SECOND, Verdict, World};
 
 /// Storms end then; the rest of the minute is for coming to rest.
 const LAST_STORM: u64 = 55 * SECOND;
 const RUN: u64 = 60 * SECOND;
 /// From the end of a storm until every range commits.
-const COMMITS_WITHIN: u64 = 4 * SECOND;
+const COMMITS_WITHIN: u64 = 3 * SECOND;
 /// From then until the members have joined, left, and are replaced.
 const PLACED_WITHIN: u64 = 10 * SECOND;
 const CONVERGED_WITHIN: u64 = 3 * SECOND;
 
 /// Runs a course. A panic of the machine is a broken promise like any other.
-pub(crate) fn run<T>(seed: u64, setup: Setup, course: impl FnOnce(&mut World) -> Verdict<T>) -> Verdict<T> {
+pub(crate) fn run<T>(
+    seed: u64,
+    planted: Option<PlantedBug>,
+    course: impl FnOnce(&mut World) -> Verdict<T>,
+) -> Verdict<T> {
     let nodes = LEAST_NODES + [0, 0, 0, 1, 1, 2, 3, MOST_NODES - LEAST_NODES][seed as usize % 8];
-    let mut world = World::new(seed, nodes, setup);
+    let mut world = World::new(seed, nodes, planted);
     let verdict = catch_unwind(AssertUnwindSafe(|| course(&mut world)));
     let verdict = verdict.unwrap_or_else(|_| Err("a node has panicked".to_owned()));
     verdict.map_err(|why| format!("seed {seed}, at {} ms: {why}", world.now / MS))
@@ -102,6 +106,19 @@ impl World {
         Ok(took)
     }
 
+    /// The worst that clocks can do: the leader's is slow and all others are fast, by thousandths, when it is cut off.
+    pub(crate) fn drift_apart(&mut self, drift: u64) -> Verdict {
+        self.found()?;
+        for _ in 0..5 {
+            let leader = self.leading_node()?;
+            for (node, host) in &mut self.hosts {
+                host.rate = if *node == leader { 1000 - drift } else { 1000 + drift };
+            }
+            self.failover(Mishap::Partition)?;
+        }
+        Ok(())
+    }
+
     /// What happens to a follower, and its return, costs nobody the lease.
     pub(crate) fn follower_returns(&mut self, mishap: Mishap) -> Verdict {
         let (leader, term) = (self.leading_node()?, self.ledger.serving());
@@ -122,6 +139,14 @@ impl World {
             Mishap::Kill => return self.end(node, Ending::PowerCut, lasts),
             Mishap::Pause => self.pause(node, lasts),
             Mishap::DiskStall => self.stall_disk(node, lasts),
+            Mishap::DiskFull => {
+                // From when the log has used up what it had reserved.
+                let (refused, until) = (self.report.of(Tally::AppendRefused), self.now + lasts);
+                self.fill_disk(node, lasts);
+                while self.report.of(Tally::AppendRefused) == refused && self.now < until {
+                    self.run_for(MS)?;
+                }
+            }
             Mishap::Partition => self.cut(lasts, |from, to| from == node || to == node),
             Mishap::Deaf => self.cut(lasts, |_, to| to == node),
             Mishap::Mute => self.cut(lasts, |from, _| from == node),
@@ -139,6 +164,7 @@ pub(crate) enum Mishap {
     Kill,
     Pause,
     DiskStall,
+    DiskFull,
     Partition,
     Deaf,
     Mute,

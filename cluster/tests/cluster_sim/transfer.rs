@@ -71,7 +71,7 @@ impl World {
                 return match import.finish() {
                     Ok(()) => {
                         let (marks, waiter) = (transfer.export.marks, Waiter::Install { from });
-                        self.operator.installs.push((from, pid));
+                        self.net.installs.push((from, pid));
                         self.post(pid, Event::Install { marks, waiter })
                     }
                     Err(error) => self.import_failed(from, pid, &error),
@@ -106,7 +106,7 @@ impl World {
 
     /// The receiver is done with it, one way or the other.
     pub(crate) fn installed(&mut self, from: Pid, pid: Pid, is_installed: bool) -> Verdict {
-        self.operator.installs.retain(|install| *install != (from, pid));
+        self.net.installs.retain(|install| *install != (from, pid));
         self.report_transfer(from, pid.node, is_installed);
         let Some(process) = self.process(pid) else { return Ok(()) };
         process.is_importing = false;
@@ -117,6 +117,16 @@ impl World {
             Ok(()) => self.audit(pid.node),
             Err(error) => self.fail(pid.node, &error),
         }
+    }
+
+    /// Senders learn that their receivers have ended.
+    pub(crate) fn give_up_installs(&mut self) -> Verdict {
+        for (from, to) in self.net.installs.clone() {
+            if self.process(to).is_none() {
+                self.installed(from, to, false)?;
+            }
+        }
+        Ok(())
     }
 
     fn report_transfer(&mut self, from: Pid, to: NodeId, is_installed: bool) {

@@ -25,20 +25,6 @@ pub(crate) const SECOND: u64 = 1000 * MS;
 /// `Err` tells which promise was broken.
 pub(crate) type Verdict<T = ()> = Result<T, String>;
 
-/// What a run is like, besides its seed.
-#[derive(Clone, Copy)]
-pub(crate) struct Setup {
-    pub(crate) planted: Option<PlantedBug>,
-    /// Thousandths by which a clock may run fast or slow.
-    pub(crate) drift: u64,
-}
-
-impl Default for Setup {
-    fn default() -> Setup {
-        Setup { planted: None, drift: 50 }
-    }
-}
-
 /// One process of a node: what is due for it is void when that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Pid {
@@ -60,7 +46,7 @@ pub(crate) enum Due {
 }
 
 pub(crate) struct World {
-    pub(crate) setup: Setup,
+    pub(crate) planted: Option<PlantedBug>,
     pub(crate) now: u64,
     pub(crate) rng: StdRng,
     pub(crate) hosts: BTreeMap<NodeId, Host>,
@@ -105,9 +91,9 @@ impl Agenda {
 
 impl World {
     /// The founder starts, and the others begin to join.
-    pub(crate) fn new(seed: u64, nodes: usize, setup: Setup) -> World {
+    pub(crate) fn new(seed: u64, nodes: usize, planted: Option<PlantedBug>) -> World {
         let mut world = World {
-            setup,
+            planted,
             now: 0,
             rng: StdRng::seed_from_u64(seed),
             hosts: BTreeMap::new(),
