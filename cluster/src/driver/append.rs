@@ -161,7 +161,7 @@ impl<W> Driver<W> {
     fn send(&mut self, outbox: &mut Outbox) {
         for (to, frames) in std::mem::take(&mut outbox.0) {
             let Some(network) = &self.network else { return };
-            if !self.is_receiving(to) && network.transport.send(to, frames).is_err() {
+            if !self.awaits_snapshot(to) && network.transport.send(to, frames).is_err() {
                 self.groups
                     .values_mut()
                     .filter(|group| group.leads())

@@ -35,6 +35,7 @@ pub(super) struct Transfer {
     marks: Marks,
     /// `None` while it is on its way.
     ended_at: Option<Duration>,
+    has_failed: bool,
 }
 
 impl Transfer {
@@ -60,6 +61,13 @@ impl<W> Driver<W> {
         // A follower answers whoever leads, however long its last transfer hangs.
         !matches!(self.office, Office::Following)
             && self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
+    }
+
+    /// Nor does it get anything between two attempts. In the ranges where it can follow it would get ahead of the next
+    /// snapshot too, and of nodes that hold what it lacks: without the leader neither could bring the other up to date.
+    pub(super) fn awaits_snapshot(&self, node: NodeId) -> bool {
+        let has_failed = self.transfers.get(&node).is_some_and(|transfer| transfer.has_failed);
+        self.is_receiving(node) || has_failed && self.lease().is_some()
     }
 
     /// Groups whose live replicas have everything stay silent.
@@ -104,7 +112,8 @@ impl<W> Driver<W> {
         match Export::take(&self.engine) {
             Ok(export) => {
                 tracing::info!(node = to.0, "sending a snapshot");
-                self.transfers.insert(to, Transfer { marks: export.marks.clone(), ended_at: None });
+                self.transfers
+                    .insert(to, Transfer { marks: export.marks.clone(), ended_at: None, has_failed: false });
                 network.transport.send_snapshot(to, export);
             }
             Err(error) => self.work.fault = Some(error),
@@ -113,7 +122,7 @@ impl<W> Driver<W> {
 
     pub(super) fn snapshot_sent(&mut self, to: NodeId, installed: bool) {
         let Some(transfer) = self.transfers.get_mut(&to) else { return };
-        transfer.ended_at = Some(self.env.mono());
+        (transfer.ended_at, transfer.has_failed) = (Some(self.env.mono()), !installed);
         self.timers.gathers_since.take_if(|_| installed);
         Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
         for (range, state) in transfer.marks.clone() {
