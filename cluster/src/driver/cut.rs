@@ -28,11 +28,17 @@ impl<W> Driver<W> {
         };
         let was_full = self.timers.full_told_at.is_some_and(|at| self.env.mono() < at + WARN_EVERY);
         for (range, durable) in std::mem::take(&mut self.work.durable) {
-            let Some(group) = self.groups.get(&range) else { continue };
+            let Some(group) = self.groups.get_mut(&range) else { continue };
+            let before = std::mem::replace(&mut group.checkpointed, durable);
+            let group = &self.groups[&range];
             let to = match self.planted {
                 Some(PlantedBug::CutToApplied) => group.applied_index(),
                 _ if was_full || bytes > MAX_KEPT_BYTES || group.is_alone() => durable,
-                _ => durable.min(self.needed_from(group, pressed.contains(&range))),
+                _ if group.leads() => durable.min(self.needed_from(group, pressed.contains(&range))),
+                // Two followers may each lack the newest entries of another range. If both had let go of what the other
+                // lacks, neither would take the other's snapshot: a follower stays one checkpoint behind.
+                _ if pressed.contains(&range) => durable.min(group.kept.max(before)),
+                _ => durable.min(group.kept),
             };
             self.cut(range, to)?;
         }
@@ -42,9 +48,6 @@ impl<W> Driver<W> {
 
     /// Others may need the entries behind this one. When the log is too long only those count who can be heard.
     fn needed_from(&self, group: &Group<W>, is_pressed: bool) -> u64 {
-        if !group.leads() {
-            return if is_pressed { u64::MAX } else { group.kept };
-        }
         let needs = group.matched().filter_map(|(node, matched)| match self.transfers.get(&node) {
             Some(transfer) => Some(matched.max(transfer.index_of(group.range))),
             None => (!is_pressed || self.is_live(node)).then_some(matched),
