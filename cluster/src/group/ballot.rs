@@ -46,7 +46,10 @@ impl<W> Group<W> {
         }
         let (raft, candidacy) = (&self.raw.raft, &mut self.candidacy);
         if raft.leader_id != INVALID_ID {
-            candidacy.votes = 0;
+            // The election that it was leaving alone is over.
+            if std::mem::take(&mut candidacy.votes) > 0 {
+                candidacy.not_before = now;
+            }
             candidacy.ahead.clear();
         } else if raft.vote != INVALID_ID && (raft.term, raft.vote) != before {
             // The election may take long, on slow disks: another one would only begin it anew.
