@@ -193,9 +193,8 @@ impl<W> Driver<W> {
     /// Nothing of the task is in the log, and nothing of it has left the node: its groups go back to what the log holds.
     /// A node that is alone keeps its lease and leads them again after a pause; any other makes way for one with room.
     fn refuse(&mut self, task: Task) -> Result<()> {
-        if self.full_until.replace(self.env.mono() + LOG_FULL_PAUSE).is_none() {
-            self.warn_of_full_disk();
-        }
+        self.full_until = Some(self.env.mono() + LOG_FULL_PAUSE);
+        self.note_full_disk();
         let (is_alone, mut refused) = (self.is_alone(), vec![]);
         let ranges: BTreeSet<_> = task.collected.into_iter().chain(task.hard_states.into_keys()).collect();
         for range in ranges {

@@ -26,7 +26,7 @@ impl<W> Driver<W> {
             let log = self.log.lock();
             (log.pressure(), log.stats().bytes)
         };
-        let was_full = self.timers.full_told_at.is_some_and(|at| self.env.mono() < at + WARN_EVERY);
+        let was_full = std::mem::take(&mut self.timers.lacks_room);
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             let before = std::mem::replace(&mut group.checkpointed, durable);
@@ -34,11 +34,12 @@ impl<W> Driver<W> {
             let to = match self.planted {
                 Some(PlantedBug::CutToApplied) => group.applied_index(),
                 _ if was_full || bytes > MAX_KEPT_BYTES || group.is_alone() => durable,
-                _ if group.leads() => durable.min(self.needed_from(group, pressed.contains(&range))),
-                // Two followers may each lack the newest entries of another range. If both had let go of what the other
-                // lacks, neither would take the other's snapshot: a follower stays one checkpoint behind.
-                _ if pressed.contains(&range) => durable.min(group.kept.max(before)),
-                _ => durable.min(group.kept),
+                // Two nodes may each lack the newest entries of another range. If both had let go of what the other lacks,
+                // neither would take the other's snapshot: what some node lacks goes one checkpoint later.
+                _ if pressed.contains(&range) => {
+                    durable.min(self.needed_from(group, false).max(self.needed_from(group, true).min(before)))
+                }
+                _ => durable.min(self.needed_from(group, false)),
             };
             self.cut(range, to)?;
         }
@@ -48,6 +49,9 @@ impl<W> Driver<W> {
 
     /// Others may need the entries behind this one. When the log is too long only those count who can be heard.
     fn needed_from(&self, group: &Group<W>, is_pressed: bool) -> u64 {
+        if !group.leads() {
+            return if is_pressed { u64::MAX } else { group.kept };
+        }
         let needs = group.matched().filter_map(|(node, matched)| match self.transfers.get(&node) {
             Some(transfer) => Some(matched.max(transfer.index_of(group.range))),
             None => (!is_pressed || self.is_live(node)).then_some(matched),
@@ -67,8 +71,9 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    pub(super) fn warn_of_full_disk(&mut self) {
+    pub(super) fn note_full_disk(&mut self) {
         let now = self.env.mono();
+        self.timers.lacks_room = true;
         if self.timers.full_told_at.is_none_or(|at| at + WARN_EVERY <= now) {
             self.timers.full_told_at = Some(now);
             tracing::error!("no space left on device: the raft log takes no entries until there is room");

@@ -28,6 +28,8 @@ pub(super) struct Timers {
     pub(super) gathers_since: Option<Duration>,
     pub(super) reluctant_until: Duration,
     pub(super) full_told_at: Option<Duration>,
+    /// The log has refused something since it was cut last.
+    pub(super) lacks_room: bool,
     ticked_at: Option<Duration>,
     follow_up_at: Duration,
 }
