@@ -1,5 +1,9 @@
 //! Letting old entries go. The engine must hold them durably. Beyond that they are kept for replicas that lack them, so
 //! that a node that was away for a while needs no snapshot: by followers too, who may come to lead.
+//!
+//! Two nodes may each lack the newest entries of another range. If both have let go of what the other lacks, neither takes
+//! the other's snapshot, and no leader serves without a third. So what a replica lacks goes only while some node serves,
+//! which holds everything, and unless the disk is full one checkpoint later.
 
 use std::time::Duration;
 
@@ -27,15 +31,19 @@ impl<W> Driver<W> {
             (log.pressure(), log.stats().bytes)
         };
         let was_full = std::mem::take(&mut self.timers.lacks_room);
+        let is_served = match self.lease() {
+            Some(lease) => lease.is_valid(),
+            None => self.promised().is_some_and(|promise| promise.serves.is_some()),
+        };
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             let before = std::mem::replace(&mut group.checkpointed, durable);
             let group = &self.groups[&range];
             let to = match self.planted {
                 Some(PlantedBug::CutToApplied) => group.applied_index(),
-                _ if was_full || bytes > MAX_KEPT_BYTES || group.is_alone() => durable,
-                // Two nodes may each lack the newest entries of another range. If both had let go of what the other lacks,
-                // neither would take the other's snapshot: what some node lacks goes one checkpoint later.
+                _ if group.is_alone() => durable,
+                _ if !is_served && !group.is_only_voter() => durable.min(self.needed_from(group, false)),
+                _ if was_full || bytes > MAX_KEPT_BYTES => durable,
                 _ if pressed.contains(&range) => {
                     durable.min(self.needed_from(group, false).max(self.needed_from(group, true).min(before)))
                 }

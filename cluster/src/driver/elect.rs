@@ -181,7 +181,7 @@ impl<W> Driver<W> {
         }
     }
 
-    fn promised(&self) -> Option<Promise> {
+    pub(super) fn promised(&self) -> Option<Promise> {
         Some(self.shared.liveness.promise()).filter(|promise| self.env.mono() < promise.until)
     }
 
