@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use cluster::descriptor::Role;
 use cluster::keys::{self, FIRST_DATA, META};
-use cluster::members::MemberState;
+use cluster::members::{Member, MemberState};
 use cluster::{Descriptor, NodeId};
 use storage::engine::{AnySnapshot, Engine as _, Iter as _, RangeId, ReadMode, Snapshot as _, Space, Span};
 
@@ -119,7 +119,8 @@ impl World {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };
         let (members, ranges) =
             (leader.driver.shared().members.present(), leader.driver.shared().ranges.all());
-        if members.len() < self.operator.nodes || members.iter().any(|member| !member.state.stays()) {
+        let is_leaving = |member: &Member| !member.state.stays() || self.is_gone(member.id);
+        if members.len() < self.operator.nodes || members.iter().any(is_leaving) {
             return Some("nodes are still joining or leaving".to_owned());
         }
         let all: Vec<NodeId> = members.iter().map(|member| member.id).collect();

@@ -1,10 +1,14 @@
 //! Who the members are: what an operator asks for, and what the leader's upkeep makes of it (`cluster::net`).
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cluster::descriptor::Role::{Incoming, Outgoing, Voter};
 use cluster::driver::Event;
 use cluster::keys::META;
 use cluster::members::{Member, MemberState};
-use cluster::{NodeId, Term};
-use storage::engine::WriteBatch;
+use cluster::{Descriptor, NodeId, Term};
+use storage::engine::{RangeId, WriteBatch};
 
 use crate::host::{Ending, Waiter};
 use crate::report::Tally;
@@ -39,25 +43,48 @@ impl World {
         let (pid, shared) = (leader.pid, leader.driver.shared().clone());
         let (members, ranges) = (shared.members.all(), shared.ranges.all());
         members.values().try_for_each(|member| self.follow_record(member))?;
-        if self.operator.dead_voter.take_if(|dead| !ranges[&META].voters().contains(dead)).is_some() {
+        let voters = ranges[&META].voters();
+        if self.operator.dead_voter.take_if(|dead| !voters.contains(dead)).is_some() {
             self.count(Tally::DeadVoterReplaced);
         }
+        self.take_next_step(&members, &ranges)?;
+        match members[&pid.node].state {
+            MemberState::Active => Ok(()),
+            _ => self.post(pid, Event::HandOver),
+        }
+    }
+
+    /// Removes who has left, writes the dead off, and lets nodes join.
+    fn take_next_step(
+        &mut self,
+        members: &BTreeMap<NodeId, Member>,
+        ranges: &BTreeMap<RangeId, Arc<Descriptor>>,
+    ) -> Verdict {
+        let voters = ranges[&META].voters();
         let has_left = |member: &&Member| {
             member.state == MemberState::Decommissioning && ranges.values().all(|r| !r.has_replica(member.id))
         };
+        let staying = members.values().filter(|m| m.state.stays() && !self.is_gone(m.id)).count();
+        // While a dead node is a member the voters do not become fewer, which may hold up a decommissioning.
+        let is_written_off = |member: &&Member| {
+            let is_due = self.storm_until <= self.now && self.operator.dead_voter.is_none();
+            is_due && member.state.stays() && self.is_gone(member.id) && staying >= LEAST_NODES
+        };
         if let Some(member) = members.values().find(has_left) {
             self.store(Tally::Removal, Member { state: MemberState::Removed, ..member.clone() })?;
-        } else if members.values().filter(|member| member.state.stays()).count() < self.operator.nodes {
+        } else if let Some(member) = members.values().find(is_written_off) {
+            self.store(
+                Tally::Decommission,
+                Member { state: MemberState::Decommissioning, ..member.clone() },
+            )?;
+        } else if staying < self.operator.nodes.max(self.operator.dead_voter.map_or(0, |_| voters.len())) {
             let mut member = Member::new(NodeId(members.len() as u64 + 1));
             if self.operator.has_zones {
                 member.profile.locality.zone = self.random(0..3).to_string();
             }
             self.store(Tally::Join, member)?;
         }
-        match members[&pid.node].state {
-            MemberState::Active => Ok(()),
-            _ => self.post(pid, Event::HandOver),
-        }
+        Ok(())
     }
 
     /// A node that has joined starts; one that is removed learns of it sooner or later.
@@ -95,8 +122,8 @@ impl World {
         }
     }
 
-    fn is_gone(&self, node: NodeId) -> bool {
-        self.hosts.get(&node).is_none_or(|host| host.down_until == u64::MAX)
+    pub(crate) fn is_gone(&self, node: NodeId) -> bool {
+        self.hosts.get(&node).is_some_and(|host| host.down_until == u64::MAX)
     }
 
     /// Drains or decommissions a member, or takes that back, by the rules of the real requests.
@@ -127,14 +154,13 @@ impl World {
     /// Whether the others can go on without any one node: no view of any range has fewer than three voters, and no
     /// member is gone already.
     pub(crate) fn can_spare_one(&self) -> bool {
-        use cluster::descriptor::Role::{Incoming, Outgoing, Voter};
         let Some(newest) = self.processes().max_by_key(|process| process.driver.applied().first().copied())
         else {
             return false;
         };
         let shared = newest.driver.shared();
         let is_whole = shared.members.present().iter().all(|member| !self.is_gone(member.id));
-        let is_wide = |range: &std::sync::Arc<cluster::Descriptor>| {
+        let is_wide = |range: &Arc<Descriptor>| {
             [Incoming, Outgoing].into_iter().all(|role| range.nodes(&[Voter, role]).len() >= LEAST_NODES)
         };
         is_whole && shared.ranges.get(META).is_some() && shared.ranges.all().values().all(is_wide)
@@ -145,7 +171,6 @@ impl World {
         let Some(leader) = self.leader().filter(|_| self.can_spare_one()) else { return Ok(()) };
         let voters = leader.driver.shared().ranges.all()[&META].voters();
         let node = self.pick(&voters).expect("there are three");
-        self.operator.nodes = self.operator.nodes.max(voters.len() + 1);
         self.operator.dead_voter = Some(node);
         self.end(node, Ending::PowerCut, u64::MAX)
     }

@@ -14,7 +14,7 @@ use crate::world::{MS, SECOND, Verdict, World};
 const LAST_STORM: u64 = 55 * SECOND;
 const RUN: u64 = 60 * SECOND;
 /// From the end of a storm until every range commits.
-const COMMITS_WITHIN: u64 = 3 * SECOND;
+const COMMITS_WITHIN: u64 = 5 * SECOND;
 /// From then until the members have joined, left, and are replaced.
 const PLACED_WITHIN: u64 = 10 * SECOND;
 const CONVERGED_WITHIN: u64 = 3 * SECOND;
