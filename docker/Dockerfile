@@ -1,4 +1,4 @@
-# One node. Build from the root of the repository: docker build -f docker/Dockerfile -t phantomdb .
+# A node, alone or of a cluster. Build from the root of the repository: docker build -f docker/Dockerfile -t phantomdb .
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
@@ -11,7 +11,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends libstdc++6 curl
 COPY --from=build /target/release/phantomdb /usr/local/bin/phantomdb
 USER 10001
 VOLUME /data
-EXPOSE 5432 8080
+# SQL, other nodes, HTTP.
+EXPOSE 5432 7432 8080
 HEALTHCHECK --interval=10s --timeout=2s --start-period=30s CMD curl -fsS http://127.0.0.1:8080/ready
 # Not --insecure: the first start prints a password for the role postgres once (docker logs) and keeps it in /data.
 ENTRYPOINT ["phantomdb"]
