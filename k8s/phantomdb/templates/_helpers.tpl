@@ -1,0 +1,32 @@
+{{/* At most 52 characters: Kubernetes appends 11 to a StatefulSet's name in a label of its pods. */}}
+{{- define "phantomdb.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-phantomdb" .Release.Name) (contains "phantomdb" .Release.Name) -}}
+{{- $name | trunc 52 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "phantomdb.selector" -}}
+app.kubernetes.io/name: phantomdb
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "phantomdb.labels" -}}
+{{ include "phantomdb.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end -}}
+
+{{/* What follows a pod's name in its DNS name. */}}
+{{- define "phantomdb.domain" -}}
+{{ include "phantomdb.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{/* The first three pods only: the list is part of every pod, and more replicas must not restart those that run. */}}
+{{- define "phantomdb.join" -}}
+{{- range $index := until (min .Values.replicas 3 | int) -}}
+{{ if $index }},{{ end }}{{ include "phantomdb.name" $ }}-{{ $index }}.{{ include "phantomdb.domain" $ }}:7432
+{{- end -}}
+{{- end -}}
+
+{{- define "phantomdb.tokenSecret" -}}
+{{ .Values.joinToken.existingSecret | default (printf "%s-join-token" (include "phantomdb.name" .)) }}
+{{- end -}}

@@ -1,0 +1,169 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "phantomdb.name" . }}
+  labels:
+    {{- include "phantomdb.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ include "phantomdb.name" . }}-nodes
+  replicas: {{ .Values.replicas }}
+  # The first pod is not ready without the others, so they cannot wait for it. Upgrades still go pod by pod.
+  podManagementPolicy: Parallel
+  # Time for a restarted node to catch up before an upgrade stops the next one.
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{- include "phantomdb.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "phantomdb.selector" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      automountServiceAccountToken: false
+      # The variables of a service named phantomdb would begin like the server's own options.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{- include "phantomdb.selector" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "phantomdb.selector" . | nindent 20 }}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ .Values.zoneSpread }}
+          labelSelector:
+            matchLabels:
+              {{- include "phantomdb.selector" . | nindent 14 }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: phantomdb
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - start
+            # Below the volume's root, which belongs to root and may hold lost+found.
+            - --data-dir=/data/db
+            - --sql-addr=0.0.0.0:5432
+            - --http-addr=0.0.0.0:8080
+            - --rpc-addr=0.0.0.0:7432
+            - --advertise-addr=$(POD_NAME).{{ include "phantomdb.domain" . }}:7432
+            - --join={{ include "phantomdb.join" . }}
+            - --join-token-file=/secrets/join/token
+            {{- with .Values.locality }}
+            - {{ printf "--locality=%s" . | quote }}
+            {{- end }}
+            {{- if .Values.tls.existingSecret }}
+            - --tls-cert=/secrets/tls/tls.crt
+            - --tls-key=/secrets/tls/tls.key
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: REGION
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/region']"}}
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: sql, containerPort: 5432}
+            - {name: rpc, containerPort: 7432}
+            - {name: http, containerPort: 8080}
+          # Not /ready: a node that waits for a majority is sound, and a restart would not help it.
+          startupProbe:
+            httpGet: {path: /health, port: http}
+            periodSeconds: 2
+            failureThreshold: 300
+          # One failed probe may be a failover, which all nodes see at once.
+          readinessProbe:
+            httpGet: {path: /ready, port: http}
+            periodSeconds: 2
+            failureThreshold: 3
+          livenessProbe:
+            httpGet: {path: /health, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          lifecycle:
+            # The service sends new clients here for a moment after the pod was told to end.
+            preStop:
+              exec: {command: [sleep, "5"]}
+          {{- with .Values.resources }}
+          resources:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            - {name: join-token, mountPath: /secrets/join, readOnly: true}
+            {{- if .Values.tls.existingSecret }}
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        # Mode 288 is 0440: the files belong to root and to fsGroup.
+        - name: join-token
+          secret: {secretName: {{ include "phantomdb.tokenSecret" . | quote }}, defaultMode: 288}
+        {{- with .Values.tls.existingSecret }}
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}

@@ -1,0 +1,61 @@
+# Every node holds all data. Three survive the loss of one, five the loss of two; one or two survive none.
+# Decommission a node before you lower this number (k8s/README.md).
+replicas: 3
+
+# What docker/Dockerfile builds.
+image:
+  repository: phantomdb
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+joinToken:
+  # A Secret with the key `token`, of at least 16 characters. Empty: the chart makes one and keeps it over upgrades.
+  existingSecret: ""
+
+tls:
+  # A Secret of type kubernetes.io/tls for the SQL port. Empty: each node signs a certificate for itself.
+  # The nodes always speak mutual TLS with each other, with certificates that the cluster issues.
+  existingSecret: ""
+
+# The nodes' --locality, by which votes are spread. $(REGION) and $(ZONE) are the pod's labels topology.kubernetes.io/region
+# and /zone, $(NODE_NAME) is its machine. Example: region=$(REGION),zone=$(ZONE)
+locality: ""
+
+# More options of `phantomdb start` (docs/options.md), such as --memory=50%, and more variables.
+extraArgs: []
+extraEnv: []
+
+# The service for clients.
+service:
+  type: ClusterIP
+  port: 5432
+  annotations: {}
+
+# A volume for each node. Kubernetes refuses to change these after the installation.
+storage:
+  size: 20Gi
+  # Empty: the default class.
+  className: ""
+
+resources:
+  requests:
+    cpu: "1"
+    memory: 2Gi
+  limits:
+    memory: 4Gi
+
+# `required`: no two nodes on one machine, which would fail together. `preferred`: also on fewer machines than nodes.
+antiAffinity: required
+# When the zones cannot have equal shares of the nodes: ScheduleAnyway or DoNotSchedule.
+zoneSpread: ScheduleAnyway
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+# A node needs 5 s to leave the service and at most 10 s to end its transactions and hand over the lease.
+terminationGracePeriodSeconds: 60
+clusterDomain: cluster.local
