@@ -42,7 +42,7 @@ INPUTS     ?= 1000
 SAGAS      ?= 10000
 
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
-        env quick t sql test-unit test-sql test-smoke test-clients crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
+        env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
@@ -117,12 +117,14 @@ test: ## everything CI runs
 	@echo "   2 min  SQL suites on the built binary, on both executors"
 	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
+	@echo "   1 min  Helm chart and compose files: linted, validated, and their nodes started as local processes"
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory build
 	@$(MAKE) --no-print-directory test-unit
 	@$(MAKE) --no-print-directory test-sql
 	@$(MAKE) --no-print-directory test-smoke
 	@$(MAKE) --no-print-directory test-clients
+	@$(MAKE) --no-print-directory test-deploy
 	@echo "make test: passed"
 
 test-unit:
@@ -145,6 +147,10 @@ test-smoke:
 test-clients:
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
+
+test-deploy:
+	@scripts/setup.sh deploy
+	k8s/test/run.sh $(PHANTOMDB)
 
 bench: bench-pgbench bench-tpch
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# With the argument `clients`, also what the applications in clients/ run on.
+# With the argument `clients`, also what the applications in clients/ run on; with `deploy`, what k8s/test runs on.
 set -eu
 
 missing=""
@@ -24,8 +24,13 @@ esac
 have_libclang || missing="$missing libclang-dev"           # RocksDB's bindings are generated from its header
 command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
-if [ "${1:-}" = clients ]; then
+if [ "${1:-}" = clients ] || [ "${1:-}" = deploy ]; then
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
+fi
+if [ "${1:-}" = deploy ]; then
+    command -v openssl >/dev/null 2>&1 || missing="$missing openssl"
+fi
+if [ "${1:-}" = clients ]; then
     command -v npm >/dev/null 2>&1 || missing="$missing nodejs npm"
     command -v pg_config >/dev/null 2>&1 || missing="$missing libpq-dev"
 fi

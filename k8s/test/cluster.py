@@ -1,0 +1,106 @@
+"""What a user does with running nodes: log in, write, read, lose one."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from local import Failure, Node, check, run
+
+
+class Cluster:
+    """Started nodes with a table, to which every write adds the next number."""
+
+    def __init__(self, nodes: list[Node], tls: dict[str, str]) -> None:
+        """`tls` are libpq's variables that say how a node's certificate is judged."""
+        self.nodes = list(nodes)
+        self.rows = 0
+        # The founder last: Kubernetes and Docker promise no order.
+        for node in reversed(nodes):
+            node.start()
+        for node in nodes:
+            node.wait_for_probes()
+        self.env = tls | {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": self.password()}
+        self.psql(nodes[-1], "CREATE TABLE numbers (n int PRIMARY KEY)")
+
+    def password(self) -> str:
+        """From where the READMEs and the chart's notes say it is."""
+        first = self.nodes[0]
+        file = Path(first.translate(first.container.option("data-dir"))) / "postgres-password"
+        check(file.exists(), f"{first.name} is ready but has no {file.name}")
+        return file.read_text().strip()
+
+    def psql(self, node: Node, sql: str, **env: str) -> str:
+        where = {"PGHOSTADDR": node.address, "PGPORT": str(node.container.sql_port)}
+        return run(["psql", "-XAtqw", "-c", sql], self.env | where | env)
+
+    def refuses_wrong_password(self) -> None:
+        for node in self.nodes:
+            try:
+                answer = self.psql(node, "SELECT 'let in'", PGPASSWORD="wrong")
+            except Failure as failure:
+                answer = str(failure)
+            check("password authentication failed" in answer, f"{node.name} and a wrong password: {answer}")
+
+    def write_and_read(self) -> None:
+        """Writes through each node, and finds each write through all."""
+        for writer in self.nodes:
+            self.rows += 1
+            self.psql(writer, f"INSERT INTO numbers VALUES ({self.rows})")
+            for reader in self.nodes:
+                found = self.psql(reader, "SELECT count(*), max(n) FROM numbers")
+                check(found == f"{self.rows}|{self.rows}", f"{reader.name} finds {found} after write {self.rows}")
+
+    def status(self) -> dict[str, dict[str, Any]]:
+        """`phantomdb node status`, by IP address."""
+        members = json.loads(self.nodes[0].execute("node", "status", "--json"))
+        return {member["address"].split(":")[0]: member for member in members}
+
+    def wait_for_votes(self) -> None:
+        """A node is ready before it votes, and until three do the cluster does not survive its leader."""
+
+        def voters() -> int:
+            return sum(member["role"] in ("leader", "voter") and member["live"] for member in self.status().values())
+
+        self.nodes[0].wait("three nodes voted", lambda: voters() == 3)
+
+    def leaders(self) -> list[Node]:
+        return [node for node in self.nodes if re.search(r"^phantomdb_leader 1(\.0)?$", metrics(node), re.MULTILINE)]
+
+    def lose_leader(self) -> None:
+        """The others go on without it, and it comes back with the same arguments and volumes."""
+        self.wait_for_votes()
+        leaders = self.leaders()
+        check(len(leaders) == 1, f"{len(leaders)} nodes say that they lead")
+        self.nodes.remove(leaders[0])
+        leaders[0].kill()
+        self.nodes[0].wait("another node led", self.leaders)
+        for node in self.nodes:
+            node.wait_for_probes()
+        self.write_and_read()
+        self.add(leaders[0])
+
+    def add(self, node: Node) -> None:
+        node.start()
+        node.wait_for_probes()
+        self.nodes.append(node)
+        self.write_and_read()
+
+    def remove(self, node: Node) -> None:
+        self.nodes.remove(node)
+        self.nodes[0].execute("node", "decommission", str(self.status()[node.address]["id"]))
+        check(self.status()[node.address]["state"] == "removed", f"{node.name} is decommissioned but not removed")
+        node.kill()
+        self.write_and_read()
+
+    def restart(self, node: Node) -> None:
+        self.nodes.remove(node)
+        node.stop()
+        self.add(node)
+
+
+def metrics(node: Node) -> str:
+    page = node.get(node.container.metrics)
+    if page is None:
+        raise Failure(f"{node.name} does not answer {node.container.metrics.path}")
+    return page

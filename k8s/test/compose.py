@@ -1,0 +1,61 @@
+"""The compose files: the containers that Docker would make of them and of the Dockerfile, and what watches those."""
+
+import json
+import re
+from typing import Any
+
+import yaml
+from local import ROOT, Container, Probe, check
+
+DOCKER = ROOT / "docker"
+
+
+def instruction(name: str) -> str:
+    """What follows the last instruction of that name in the Dockerfile."""
+    found: list[str] = re.findall(rf"^{name} (.*)$", (DOCKER / "Dockerfile").read_text(), re.MULTILINE)
+    return found[-1]
+
+
+def containers(file: str, shell: dict[str, str]) -> list[Container]:
+    """One for each service that runs the Dockerfile's image. `shell` are the user's variables."""
+    services = yaml.safe_load((DOCKER / file).read_text())["services"]
+    for service in services.values():
+        for source in (volume.split(":")[0] for volume in service["volumes"]):
+            check(not source.startswith(".") or (DOCKER / source).is_file(), f"{file} mounts {source}, which is not there")
+    return [container(name, service, shell) for name, service in services.items() if "build" in service]
+
+
+def container(name: str, service: dict[str, Any], shell: dict[str, str]) -> Container:
+    ((port, path),) = re.findall(r"http://127\.0\.0\.1:(\d+)(/\S*)", instruction("HEALTHCHECK"))
+    return Container(
+        host=name,
+        args=service.get("command", json.loads(instruction("CMD"))),
+        env={key: interpolate(value, shell) for key, value in service.get("environment", {}).items()},
+        mounts={volume.split(":")[1]: {} for volume in service["volumes"]},
+        sql_port=int(service["ports"][0].split(":")[-1]),
+        metrics=Probe(int(port), "/metrics"),
+        probes=[Probe(int(port), path)],
+    )
+
+
+def interpolate(text: str, shell: dict[str, str]) -> str:
+    """Compose's ${NAME:?message}."""
+    return re.sub(r"\$\{(\w+):\?[^}]*\}", lambda name: shell[name[1]], text)
+
+
+def scraped() -> set[str]:
+    """Prometheus' targets, as HOST:PORT."""
+    (job,) = yaml.safe_load((DOCKER / "prometheus.yaml").read_text())["scrape_configs"]
+    return {target for group in job["static_configs"] for target in group["targets"]}
+
+
+def dashboard_metrics() -> set[str]:
+    panels = json.loads((DOCKER / "grafana/dashboard.json").read_text())["panels"]
+    (source,) = yaml.safe_load((DOCKER / "grafana/datasource.yaml").read_text())["datasources"]
+    names: set[str] = set()
+    for panel in panels:
+        check(panel["datasource"]["uid"] == source["uid"], f"panel {panel['title']} has an unknown data source")
+        used = {name for target in panel["targets"] for name in re.findall(r"phantomdb_\w+", target["expr"])}
+        check(used, f"panel {panel['title']} shows no metric of the server")
+        names |= used
+    return names

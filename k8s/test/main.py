@@ -1,0 +1,149 @@
+"""Tests the Helm chart and the compose files without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
+
+chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
+"""
+
+import re
+import secrets
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+import chart
+import compose
+from cluster import Cluster, metrics
+from local import Failure, check, deployed, run
+
+ENCRYPTED = {"PGSSLMODE": "require"}
+# Every value that changes what is rendered.
+CUSTOM: chart.Object = {
+    "replicas": 4,
+    "image": {"repository": "registry.example/phantomdb", "tag": "1", "pullSecrets": ["registry"]},
+    "joinToken": {"existingSecret": "own"},
+    "tls": {"existingSecret": "certificate"},
+    "locality": "region=$(REGION),zone=$(ZONE)",
+    "extraArgs": ["--memory=512MiB"],
+    "extraEnv": [{"name": "PHANTOMDB_MAX_CONNECTIONS", "valueFrom": {"secretKeyRef": {"name": "own", "key": "clients"}}}],
+    "service": {"type": "LoadBalancer", "port": 6432, "annotations": {"team": "shop"}},
+    "storage": {"size": "1Ti", "className": "fast"},
+    "antiAffinity": "preferred",
+    "zoneSpread": "DoNotSchedule",
+    "nodeSelector": {"disk": "nvme"},
+    "tolerations": [{"key": "databases", "operator": "Exists"}],
+    "priorityClassName": "high",
+    "podAnnotations": {"prometheus.io/port": "8080"},
+}
+REFUSED: list[chart.Object] = [
+    {"replicas": 0},
+    {"replicas": "three"},
+    {"replica": 3},
+    {"tls": {"secret": "certificate"}},
+    {"storage": {"size": "20GB"}},
+    {"service": {"port": 70000}},
+    {"locality": "north"},
+    {"antiAffinity": "never"},
+    {"terminationGracePeriodSeconds": 5},
+]
+
+
+def chart_values(_binary: str) -> None:
+    for values in ({}, CUSTOM):
+        chart.helm("lint", "--strict", values=values)
+    for values in REFUSED:
+        try:
+            answer = chart.helm("template", chart.RELEASE, values=values)
+        except Failure as failure:
+            answer = str(failure)
+        check("specifications of the schema" in answer, f"the schema does not refuse {values}")
+    three, five = (chart.one(chart.render({"replicas": count}), "StatefulSet")["spec"]["template"] for count in (3, 5))
+    check(three == five, "more replicas would restart the pods that run")
+
+
+def chart_defaults(binary: str) -> None:
+    with deployed(binary, chart.containers(chart.render({}), {})) as nodes:
+        check(len(nodes) == 3, f"{len(nodes)} pods")
+        cluster = Cluster(nodes, ENCRYPTED)
+        cluster.refuses_wrong_password()
+        cluster.write_and_read()
+        cluster.lose_leader()
+        # An upgrade, in the order of a StatefulSet.
+        for node in reversed(nodes):
+            cluster.restart(node)
+
+
+def chart_custom(binary: str) -> None:
+    """With the user's certificate, token and zones; a fourth pod comes and goes."""
+    objects = chart.render(CUSTOM)
+    check(all(each["kind"] != "Secret" for each in objects), "the chart makes a token beside the user's")
+    service = f"{chart.one(objects, 'StatefulSet')['metadata']['name']}.{chart.NAMESPACE}.svc"
+    with tempfile.TemporaryDirectory() as folder:
+        own = {"token": secrets.token_hex(16).encode() + b"\n", "clients": b"77"}
+        existing = {"own": own, "certificate": certificate(Path(folder), service)}
+        verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{folder}/tls.crt"}
+        with deployed(binary, chart.containers(objects, existing)) as nodes:
+            cluster = Cluster(nodes[:3], verified)
+            check(cluster.psql(nodes[1], "SHOW max_connections") == "77", "extraEnv does not reach the server")
+            cluster.add(nodes[3])
+            locality = cluster.status()[nodes[1].address]["locality"]
+            check(locality == "region=north,zone=north-1", f"the second pod is in {locality!r}")
+            cluster.remove(nodes[3])
+
+
+def certificate(folder: Path, host: str) -> dict[str, bytes]:
+    """The files of a Secret of type kubernetes.io/tls."""
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1".split()
+    names = ["-subj", f"/CN={host}", "-addext", f"subjectAltName=DNS:{host}"]
+    run([*request, *names, "-keyout", f"{folder}/tls.key", "-out", f"{folder}/tls.crt"])
+    return {name: (folder / name).read_bytes() for name in ("tls.crt", "tls.key")}
+
+
+def chart_one_node(binary: str) -> None:
+    with deployed(binary, chart.containers(chart.render({"replicas": 1}), {})) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED)
+        cluster.write_and_read()
+        cluster.restart(nodes[0])
+
+
+def compose_one_node(binary: str) -> None:
+    with deployed(binary, compose.containers("compose.yaml", {})) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED)
+        cluster.refuses_wrong_password()
+        cluster.write_and_read()
+        cluster.restart(nodes[0])
+
+
+def compose_cluster(binary: str) -> None:
+    containers = compose.containers("cluster.yaml", {"PHANTOMDB_JOIN_TOKEN": secrets.token_hex(16)})
+    targets = {f"{container.host}:{container.metrics.port}" for container in containers}
+    check(compose.scraped() == targets, f"Prometheus scrapes {compose.scraped()}, the nodes are {targets}")
+    with deployed(binary, containers) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED)
+        cluster.refuses_wrong_password()
+        cluster.write_and_read()
+        cluster.lose_leader()
+        served = {name for node in nodes for name in re.findall(r"^\w+", metrics(node), re.MULTILINE)}
+        missing = compose.dashboard_metrics() - served
+        check(not missing, f"the dashboard shows metrics that no node has: {sorted(missing)}")
+
+
+TESTS = [chart_values, chart_defaults, chart_custom, chart_one_node, compose_one_node, compose_cluster]
+
+
+def main(binary: str, *chosen: str) -> int:
+    tests = {test.__name__: test for test in TESTS}
+    failed = 0
+    for name in chosen or tests:
+        start = time.monotonic()
+        try:
+            tests[name](str(Path(binary).resolve()))
+            print(f"ok    {name:18} {time.monotonic() - start:.1f} s", flush=True)
+        except Exception:
+            failed += 1
+            print(f"FAIL  {name}\n{traceback.format_exc()}", flush=True)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
