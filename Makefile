@@ -46,6 +46,7 @@ SAGAS      ?= 10000
 
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
+	@echo "make cluster        the same with three nodes, and keys that kill and revive them"
 	@echo "make test           everything CI runs (budget: 45 minutes with nothing built, 2 cores)"
 	@echo "make bench          pgbench and TPC-H on PhantomDB and its peers (BENCH_ARGS=... TPCH_ARGS=...)"
 	@echo "make build          the release binaries"
@@ -56,7 +57,6 @@ help: ## this list
 	@echo "make sql FILE=...   one SQL suite, or a directory of them, beside a fresh server"
 	@echo "make env            the settings of all builds, for a shell:  eval \"\$$(make -s env)\""
 	@echo "make setup          install what is missing (libclang, a C compiler, PostgreSQL client tools)"
-	@echo "make cluster        three local nodes: comes with the cluster, see docs/limits.md"
 	@echo "Long targets:"
 	@echo "make crash-loop     kill -9 rounds under load          ROUNDS=$(ROUNDS)   about 12 minutes,"
 	@echo "                    then cancelled commits            CANCELS=$(CANCELS)   about 5 minutes"
@@ -99,9 +99,8 @@ env: setup
 demo: build
 	$(PHANTOMDB) demo
 
-cluster:
-	@echo "make cluster: one node is what exists today; several nodes come later (docs/limits.md)." >&2
-	@exit 2
+cluster: build
+	$(PHANTOMDB) demo --nodes 3
 
 lint: setup fmt-check
 	$(call RUN_CARGO,clippy) --all-targets -- -D warnings

@@ -93,12 +93,12 @@ pub struct Locality {
 impl FromStr for Locality {
     type Err = String;
 
-    /// `region=R,zone=Z`, or one of the two, or nothing.
+    /// `region=R,zone=Z`, or one of the two, or nothing. An empty name is none.
     fn from_str(text: &str) -> Result<Locality, String> {
         const LONGEST: usize = 63;
         let is_name = |name: &str| {
             let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-            is_plain && (1..=LONGEST).contains(&name.len())
+            is_plain && name.len() <= LONGEST
         };
         let mut locality = Locality::default();
         for pair in text.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
@@ -193,8 +193,9 @@ mod tests {
     fn a_locality_is_a_region_and_a_zone() {
         let both: Locality = "zone=a, region=eu-1".parse().unwrap();
         assert_eq!(both.to_string(), "region=eu-1,zone=a");
+        assert_eq!("region=,zone=".parse(), Ok(Locality::default()));
         assert_eq!("".parse(), Ok(Locality::default()));
-        for bad in ["eu", "rack=3", "zone=", "zone=a\nb", "region=a=b"] {
+        for bad in ["eu", "rack=3", "zone", "zone=a\nb", "region=a=b"] {
             assert!(bad.parse::<Locality>().is_err(), "{bad}");
         }
     }

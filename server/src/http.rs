@@ -31,7 +31,7 @@ async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) 
     let takes_clients = |shared: &Arc<Shared>| {
         let (role, serving) = (&shared.role, shared.role.serving());
         let is_served = matches!(*serving.borrow(), Serving::Here(_) | Serving::At(..));
-        is_served && !role.is_closing() && !role.is_draining() && role.node.cluster.has_data()
+        is_served && !role.is_closing() && !role.is_draining() && role.node.cluster.is_settled()
     };
     if status.get().is_some_and(takes_clients) {
         (StatusCode::OK, "ready\n")

@@ -122,6 +122,7 @@ fn summary(status: &Status) -> String {
     let live = voters.iter().filter(|node| node.live == Some(true)).count();
     let leader = status.leader.zip(status.term).map(|(id, term)| format!("node {}, term {term}", id.0));
     let health = match leader {
+        Some(_) if status.nodes.iter().any(|node| node.role == "changing") => "votes are changing".to_owned(),
         Some(_) => format!("{live} live, {} more may fail", live.saturating_sub(voters.len() / 2 + 1)),
         None => format!("{} have to run and reach each other", voters.len() / 2 + 1),
     };

@@ -48,6 +48,23 @@ fn options_are_up_to_date() {
     for option in options("demo").filter(|option| option.get_env().is_none()) {
         let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
     }
+    for group in ["node", "cluster"] {
+        page += &format!("\n## `phantomdb {group}`\n\n| Command | |\n|---|---|\n");
+        for command in cli.find_subcommand(group).into_iter().flat_map(Command::get_subcommands) {
+            let id = if command.get_positionals().next().is_some() { " ID" } else { "" };
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let _ = writeln!(page, "| `phantomdb {group} {}{id}` | {about} |", command.get_name());
+        }
+    }
+    page += "\nThe commands of both take these options, and `--json` is for `status`.\n\n| Option | Meaning |\n|---|---|\n";
+    let status = cli.find_subcommand("node").and_then(|node| node.find_subcommand("status"));
+    for option in status.into_iter().flat_map(Command::get_arguments) {
+        let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
+    }
+    page += "\n## `phantomdb recover`\n\n| Option | Meaning |\n|---|---|\n";
+    for option in options("recover") {
+        let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
+    }
     check("options.md", &page);
 }
 

@@ -27,9 +27,12 @@ pub(crate) async fn start(disk: SimVfs) -> Arc<SqlNode> {
 }
 
 pub(crate) fn store(disk: SimVfs) -> cluster::Leader {
+    store_with(disk, Arc::new(AnyEngine::from(MemEngine::new())))
+}
+
+pub(crate) fn store_with(disk: SimVfs, engine: Arc<AnyEngine>) -> cluster::Leader {
     let small = LogOptions { segment_bytes: 1 << 20, ..LogOptions::default() };
     let log = RaftLog::open(Arc::new(disk), Path::new("/log"), small).unwrap();
-    let engine = Arc::new(AnyEngine::from(MemEngine::new()));
     let env = Arc::new(cluster::SystemEnv::default());
     cluster::Node::start(cluster::NodeOptions::default(), engine, log, env).unwrap().leader().unwrap()
 }

@@ -1,12 +1,13 @@
 //! The SQL layer ends with a term of the lease, and another one begins in the same process.
 
-use crate::support::{Client, comes, options, sessions, store};
+use crate::support::{Client, comes, options, sessions, store, store_with};
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
 use sql::saga::call::{CallError, Caller, Request, Response};
 use sql::shared::{Alone, Sessions};
 use std::sync::Arc;
-use std::time::Instant;
+use storage::engine::AnyEngine;
+use storage::engine::mem::MemEngine;
 use storage::vfs::SimVfs;
 use txn::{Limits, TxnDb};
 
@@ -19,7 +20,6 @@ impl Caller for Silent {
     }
 }
 
-/// Prints how long it takes; run with `--nocapture`.
 async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
     let db = TxnDb::new(store.clone(), Limits::default()).unwrap();
     let (node, sessions) = (sql::start(db, options(Arc::new(Alone))).await.unwrap(), sessions());
@@ -65,11 +65,16 @@ async fn work(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Vec<Client> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_term_outlives_it_and_the_next_one_goes_on() {
-    let store = store(SimVfs::new(1));
+    let (disk, engine) = (SimVfs::new(1), Arc::new(AnyEngine::from(MemEngine::new())));
+    let store = store_with(disk.clone(), engine.clone());
     let (node, sessions) = begin(&store).await;
     let clients = work(&node, &sessions).await;
     end(node, sessions, clients).await;
+    store.shutdown().unwrap();
+    drop(store);
 
+    // The engine stays as it is, with what was in no log.
+    let store = store_with(disk, engine);
     let (node, sessions) = begin(&store).await;
     let mut client = Client::new(&node, &sessions, "postgres");
     assert_eq!(client.rows("SELECT count(*) FROM pg_class WHERE relname LIKE 'mine%'").await, "0");

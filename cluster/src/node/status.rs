@@ -1,12 +1,14 @@
 //! The members and how they are, as far as this node knows: all of it if it leads.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::descriptor::Role;
 use crate::keys::META;
 use crate::members::{Locality, Member, MemberState, Profile};
-use crate::{NodeId, Seat};
+use crate::{Descriptor, NodeId, Seat};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeStatus {
@@ -15,7 +17,7 @@ pub struct NodeStatus {
     pub sql_address: String,
     pub locality: Locality,
     pub state: MemberState,
-    /// `leader`, `voter`, `learner` or `none`.
+    /// `leader`, `voter`, `learner`, `none`, or `changing` while it gets or loses its vote, range by range.
     pub role: String,
     /// `None`: only a leader would know.
     pub live: Option<bool>,
@@ -41,21 +43,25 @@ impl Node {
         self.members().all().values().map(|member| node_status(self, member, leader)).collect()
     }
 
-    /// Whether it holds the ranges: a node that has just joined waits for them.
-    pub fn has_data(&self) -> bool {
-        self.ranges().get(META).is_some()
+    /// Whether it has its place. A node that has just joined waits for the ranges, and the first three for their votes:
+    /// until then the cluster would not survive its founder.
+    pub fn is_settled(&self) -> bool {
+        let staying = self.members().present().iter().filter(|member| member.state.stays()).count();
+        let voters = self.ranges().get(META).map(|meta| meta.nodes(&[Role::Voter]));
+        voters.is_some_and(|voters| voters.len() > 1 || voters == [self.id] || staying < 3)
     }
 }
 
 fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStatus {
     let (id, profile) = (member.id, member.profile.clone());
-    let replica =
-        node.ranges().get(META).and_then(|meta| meta.replicas.iter().find(|r| r.node == id).copied());
-    let role = match replica.map(|replica| replica.role) {
+    let in_range = |range: &Arc<Descriptor>| range.replicas.iter().find(|r| r.node == id).map(|r| r.role);
+    let roles: Vec<Option<Role>> = node.ranges().all().values().map(in_range).collect();
+    let role = match &roles {
         _ if leader == Some(id) => "leader",
-        Some(Role::Voter | Role::Outgoing) => "voter",
-        Some(Role::Learner | Role::Incoming) => "learner",
-        None => "none",
+        roles if roles.iter().all(Option::is_none) => "none",
+        roles if roles.iter().all(|role| *role == Some(Role::Voter)) => "voter",
+        roles if roles.iter().flatten().all(|role| *role == Role::Learner) => "learner",
+        _ => "changing",
     };
     let follower = node.followers().get(&id).copied();
     let (live, lag, clock_offset_ms) = match follower {

@@ -154,12 +154,10 @@ impl Demo {
             command.args([flag, &address.to_string()]);
         }
         command.args(passed_on(config, self.members.len()));
-        match config.authentication {
-            Authentication::Trust => drop(command.args(["--insecure", "--insecure-anywhere"])),
-            Authentication::Password if at > 0 => {
-                drop(command.arg("--join-token-file").arg(first.dir.join("join-token")))
-            }
-            Authentication::Password => {}
+        if config.authentication == Authentication::Trust {
+            command.args(["--insecure", "--insecure-anywhere"]);
+        } else if at > 0 {
+            command.arg("--join-token-file").arg(first.dir.join("join-token"));
         }
         let log = std::fs::File::options().create(true).append(true).open(member.dir.with_extension("log"));
         command

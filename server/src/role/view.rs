@@ -97,7 +97,7 @@ impl Cluster for View {
 
 fn node_row(status: NodeStatus) -> NodeRow {
     let told = |text: String| Some(text).filter(|text| !text.is_empty());
-    let roles = [NodeRole::Leader, NodeRole::Voter, NodeRole::Learner];
+    let roles = [NodeRole::Leader, NodeRole::Voter, NodeRole::Learner, NodeRole::Changing];
     NodeRow {
         id: status.id.0,
         address: told(status.address),

@@ -56,7 +56,7 @@ impl Server {
         };
         let (sql, http) = (address("SQL "), address("HTTP "));
         // The block's last lines come with the same write.
-        while !told.contains("  security ") && !told.contains("sslmode=require") {
+        while !told.contains(if options.contains(&"--rpc-addr") { "  node " } else { "  connect " }) {
             told += &format!("{}\n", lines.next().unwrap().unwrap());
         }
         Server { child, log, sql, http, told }

@@ -50,6 +50,8 @@ pub enum NodeRole {
     Leader,
     Voter,
     Learner,
+    /// It gets or loses its vote, range by range.
+    Changing,
     /// It holds no replica.
     None,
 }
@@ -60,6 +62,7 @@ impl NodeRole {
             NodeRole::Leader => "leader",
             NodeRole::Voter => "voter",
             NodeRole::Learner => "learner",
+            NodeRole::Changing => "changing",
             NodeRole::None => "none",
         }
     }

@@ -3,7 +3,7 @@
 use super::nodes::{Nodes, comes, metric};
 use crate::process::harness::value;
 
-const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "4MiB"];
+const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "1MiB"];
 /// More than a transaction keeps in memory here.
 const LOAD: &str =
     "INSERT INTO t SELECT k, k % 1000, repeat(md5(k::text), 10) FROM generate_series(1, 60000) k";

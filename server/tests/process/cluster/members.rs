@@ -1,4 +1,4 @@
-//! Nodes come and go: the steps of docs/cluster.md.
+//! Nodes come and go: the steps of docs/operations.md.
 
 use super::nodes::{INSECURE, Nodes, run};
 use crate::process::harness::{Server, value};

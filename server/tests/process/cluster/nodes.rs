@@ -114,11 +114,12 @@ impl Nodes {
         let has = async || {
             let status = self.operate(self.leader().await, &["status", "--json"]).ok()?;
             let all: Vec<serde_json::Value> = serde_json::from_str(&status).unwrap();
-            let voters = all.iter().filter(|node| node["role"] == "leader" || node["role"] == "voter");
+            let voters = all.iter().filter(|node| node["role"] != "learner" && node["role"] != "none");
             let is_there = |id: &u64| {
                 all.iter().any(|node| node["id"] == *id && node["lag"] == 0 && node["live"] == true)
             };
             (voters.map(|node| node["id"].as_u64().unwrap()).eq(wanted.iter().copied())
+                && all.iter().all(|node| node["role"] != "changing")
                 && self.running.keys().all(is_there))
             .then_some(())
         };
