@@ -36,6 +36,9 @@ BENCH_ARGS ?=
 TPCH_ARGS  ?=
 TPCC_ARGS  ?=
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
+FAILOVER_ARGS ?=
+PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
+SPEED_ARGS ?=
 # PostgreSQL 15, made by `initdb --locale=C`: the judge of `make kernel-diff`.
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
@@ -43,6 +46,7 @@ SAGAS      ?= 10000
 
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
+.PHONY: test-cluster failover partitions cluster-speed
 
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
@@ -64,6 +68,9 @@ help: ## this list
 	@echo "make sim            the deterministic simulator: disks SEEDS=$(SEEDS), several nodes CLUSTERS=$(CLUSTERS), transactions LIVES=$(LIVES)"
 	@echo "make log-cases      crash cases of log and engines     CASES=$(CASES)"
 	@echo "make histories      looks for the anomalies that an isolation level forbids, under kill -9, and proves that it can find some"
+	@echo "make failover       three nodes under load: kill -9, SIGSTOP, a hanging disk, rolling restarts (FAILOVER_ARGS=...), 25 minutes"
+	@echo "make partitions     histories through three nodes whose network is cut; needs root (PARTITION_ARGS=...), 5 minutes"
+	@echo "make cluster-speed  three nodes beside PostgreSQL 15 with two standbys; TPC-H on followers (SPEED_ARGS=...), 10 minutes"
 	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
 	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
@@ -115,6 +122,7 @@ test: ## everything CI runs
 	@echo "  12 min  unit, property, golden and model tests of every crate"
 	@echo "   2 min  SQL suites on the built binary, on both executors"
 	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers"
+	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@echo "   1 min  Helm chart and compose files: linted, validated, and their nodes started as local processes"
 	@$(MAKE) --no-print-directory lint
@@ -122,6 +130,7 @@ test: ## everything CI runs
 	@$(MAKE) --no-print-directory test-unit
 	@$(MAKE) --no-print-directory test-sql
 	@$(MAKE) --no-print-directory test-smoke
+	@$(MAKE) --no-print-directory test-cluster
 	@$(MAKE) --no-print-directory test-clients
 	@$(MAKE) --no-print-directory test-deploy
 	@echo "make test: passed"
@@ -142,6 +151,11 @@ test-smoke:
 	$(REL)/histories --binary $(PHANTOMDB) --kills 1
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
+
+test-cluster:
+	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
+	$(REL)/histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
+	$(WITH) --nodes 3 --through follower -- $(REL)/sqllogic sqllogic/suites
 
 test-clients:
 	@scripts/setup.sh clients
@@ -173,6 +187,15 @@ powercut: build
 
 histories: build
 	$(REL)/histories --binary $(PHANTOMDB) $(HISTORY_ARGS)
+
+failover: build
+	$(REL)/failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
+
+partitions: build
+	$(REL)/histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
+
+cluster-speed: build
+	$(REL)/cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
 
 bad-input: build
 	$(REL)/bad-input --binary $(PHANTOMDB)

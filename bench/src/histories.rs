@@ -1,7 +1,8 @@
 //! Does the server keep what an isolation level promises, also when it is killed in the middle? Histories of
 //! transactions tell.
 //!
-//! 1. [`site`] is the server: one that runs already, or one of our own that is killed and started again.
+//! 1. [`site`] is the server: one that runs already, or one of our own that is killed and started again. Or it is a
+//!    cluster, whose nodes are killed too and cut apart ([`partition`]).
 //! 2. [`sessions`] runs the transactions of a workload from several sessions at once and records what each was told.
 //!    A commit whose answer never came stays open: it may have happened or not, to the end of the history.
 //! 3. Workloads of lists ([`lists`], each list a row; [`tables`], each list a table made on the way) and [`registers`]
@@ -22,6 +23,7 @@ pub mod fork;
 pub mod judge;
 pub mod lists;
 pub mod monotonic;
+pub mod partition;
 pub mod plant;
 pub mod registers;
 pub mod sessions;
@@ -32,7 +34,7 @@ pub mod tables;
 use clap::ValueEnum;
 
 use sessions::{Outcome, Record};
-use site::Site;
+use site::{Fault, Site};
 
 /// What a run promises and is checked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -95,10 +97,12 @@ impl Workload {
 pub struct Plan {
     pub level: Level,
     pub sessions: usize,
-    /// Transactions of all sessions together.
+    /// Transactions of all sessions together; more are run while a fault is still to come or lasts.
     pub transactions: u64,
-    /// How often the server is killed meanwhile.
-    pub kills: u64,
+    /// What is done to the site meanwhile.
+    pub faults: Vec<Fault>,
+    /// The share of transactions, from 0 to 1, that only read, and ask for a follower to do it.
+    pub follower_share: f64,
     pub seed: u64,
 }
 

@@ -2,8 +2,12 @@
 //!
 //! [`phantomdb`] and [`postgres`] know the command lines, [`node`] is either of them for rigs that start it again and
 //! again; a [`Server`] is the running process tree. Dropping it kills the tree, so that a failed test leaves nothing
-//! behind.
+//! behind. [`cluster`] is several nodes of PhantomDB, on loopback or in the namespaces of a [`network`]; [`http`] asks
+//! a node how it is.
 
+pub mod cluster;
+pub mod http;
+pub mod network;
 pub mod node;
 pub mod phantomdb;
 pub mod postgres;
@@ -11,6 +15,7 @@ pub mod postgres;
 use std::io;
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
@@ -39,6 +44,12 @@ pub enum LaunchError {
     /// A helper program failed.
     #[error("{0}")]
     Failed(String),
+}
+
+impl From<LaunchError> for String {
+    fn from(error: LaunchError) -> String {
+        error.to_string()
+    }
 }
 
 pub(crate) fn io_error(what: impl Into<String>) -> impl FnOnce(io::Error) -> LaunchError {
@@ -71,7 +82,7 @@ impl Server {
     pub fn wait_ready(&mut self, limit: Duration) -> Result<Duration, LaunchError> {
         let began = Instant::now();
         loop {
-            if let Some(status) = self.child.try_wait().map_err(io_error("waiting for the server"))? {
+            if let Some(status) = self.ended()? {
                 return Err(LaunchError::Ended(self.name, status));
             }
             if answers(&self.target).is_ok() {
@@ -82,6 +93,11 @@ impl Server {
             }
             std::thread::sleep(POLL);
         }
+    }
+
+    /// How it ended, if it has.
+    pub fn ended(&mut self) -> Result<Option<ExitStatus>, LaunchError> {
+        self.child.try_wait().map_err(io_error("waiting for the server"))
     }
 
     /// The process id of the server's first process.
@@ -100,9 +116,19 @@ impl Server {
     pub fn stop(&mut self, limit: Duration) -> Result<ExitStatus, LaunchError> {
         // PostgreSQL takes SIGTERM for "wait for the clients"; SIGINT is the clean shutdown of both servers.
         self.signal(libc::SIGINT);
+        self.wait_end(limit)
+    }
+
+    /// SIGTERM, as a service manager sends it, and waits.
+    pub fn terminate(&mut self, limit: Duration) -> Result<ExitStatus, LaunchError> {
+        self.signal(libc::SIGTERM);
+        self.wait_end(limit)
+    }
+
+    fn wait_end(&mut self, limit: Duration) -> Result<ExitStatus, LaunchError> {
         let began = Instant::now();
         loop {
-            if let Some(status) = self.child.try_wait().map_err(io_error("waiting for the server"))? {
+            if let Some(status) = self.ended()? {
                 return Ok(status);
             }
             if began.elapsed() > limit {
@@ -113,7 +139,8 @@ impl Server {
         }
     }
 
-    fn signal(&self, signal: libc::c_int) {
+    /// Sends a signal to the whole process group.
+    pub(crate) fn signal(&self, signal: libc::c_int) {
         let group = libc::pid_t::try_from(self.child.id()).expect("a pid fits pid_t");
         // SAFETY: kill takes two integers and touches no memory of ours; the group is the child's own.
         unsafe { libc::kill(-group, signal) };
@@ -131,6 +158,20 @@ impl Drop for Server {
 fn answers(target: &Target) -> Result<(), WireError> {
     let mut wire = Wire::connect(target, Duration::from_secs(5))?;
     wire.simple("SELECT 1").map(|_| ())
+}
+
+/// A new directory for a rig's servers, removed when it is dropped.
+pub fn place(rig: &str, work_dir: &Path) -> Result<tempfile::TempDir, LaunchError> {
+    let place = tempfile::Builder::new().prefix(&format!("phantomdb-{rig}-")).tempdir_in(work_dir);
+    place.map_err(io_error(work_dir.display().to_string()))
+}
+
+/// The last lines of what the server of a data directory has printed.
+pub fn last_output(data_dir: &Path) -> String {
+    const LINES: usize = 20;
+    let text = std::fs::read_to_string(data_dir.with_extension("out")).unwrap_or_default();
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(LINES)..].join("\n")
 }
 
 /// A loopback port that was free a moment ago.

@@ -1,23 +1,27 @@
 //! Measuring and breaking servers from the outside: everything here is a client or an operator, never a part of one.
 //!
-//! - [`launch`] starts PhantomDB or PostgreSQL with a data directory of its own and stops or kills it.
-//! - [`cpu`] reads what a process tree has used, [`pgbench`] runs one measurement, [`report`] makes medians, the
-//!   table and the JSON: together they are `make bench` (`src/main.rs`).
+//! - [`launch`] starts PhantomDB or PostgreSQL with a data directory of its own, or a cluster, and stops or kills it.
+//! - [`cpu`] reads what a process tree has used, [`pgbench`] runs one measurement, [`turns`] alternates two
+//!   servers, [`report`] makes medians, the table and the JSON: together they are `make bench` (`src/main.rs`).
 //! - [`load`] is a bank and a counter whose every acknowledged commit is remembered and checked again after a crash;
-//!   `src/bin/crash-loop.rs` (kill -9) and `src/bin/powercut.rs` (lost page cache, see [`powercut`]) run it.
+//!   `src/bin/crash-loop.rs` (kill -9) and `src/bin/powercut.rs` (lost page cache, see [`powercut`] and [`shim`])
+//!   run it.
+//! - [`failover`] strikes the nodes of a cluster under that bank; `src/bin/failover.rs` runs it.
+//! - [`speed`] measures what a cluster costs; `src/bin/cluster-speed.rs` runs it.
 //! - [`cancels`] ends commits of every kind at random moments; `crash-loop` runs it after its rounds.
-//! - [`histories`] checks what isolation levels promise, under kill -9 too; `src/bin/histories.rs` runs it.
+//! - [`histories`] checks what isolation levels promise, under kill -9 and partitions too; `src/bin/histories.rs` runs it.
 //! - [`tpcc`] runs the transactions of TPC-C; `src/bin/tpcc.rs` compares servers.
 //! - [`refusal`] tells what a client may conclude from an error.
 //! - [`dialog`] sends scripted protocol messages and shows the answers; `src/bin/protocol-diff.rs` compares two servers.
 //! - [`tpch`] runs TPC-H's queries on several engines; `src/bin/tpch.rs` is its program.
 //! - `src/bin/online-ddl.rs` builds indexes beside writers, `src/bin/ddl-speed.rs` times small definitions.
 //! - `src/bin/cliffs.rs` repeats work that leaves garbage behind.
-//! - `src/bin/with-server.rs` runs any command beside a fresh server.
+//! - `src/bin/with-server.rs` runs any command beside a fresh server or cluster.
 
 pub mod cancels;
 pub mod cpu;
 pub mod dialog;
+pub mod failover;
 pub mod histories;
 pub mod launch;
 pub mod load;
@@ -25,5 +29,8 @@ pub mod pgbench;
 pub mod powercut;
 pub mod refusal;
 pub mod report;
+pub mod shim;
+pub mod speed;
 pub mod tpcc;
 pub mod tpch;
+pub mod turns;

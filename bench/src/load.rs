@@ -12,9 +12,12 @@
 //! - the secondary index gives the same lines as the whole table;
 //! - a batch of the client that inserts tens of thousands of rows at once is there wholly or not at all (`bulk`);
 //! - each prepared transaction is still there with its locks, and can be ended either way (`prepared`).
+//!
+//! [`paced`] sends the same transfers through the nodes of a cluster, and goes on when one of them fails.
 
 mod bulk;
 mod memory;
+pub mod paced;
 mod prepared;
 mod verify;
 mod worker;

@@ -4,15 +4,14 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bench::cpu;
 use bench::launch::phantomdb::{self, Phantomdb};
 use bench::launch::postgres::{self, Postgres};
 use bench::launch::{LaunchError, Server};
 use bench::pgbench::{self, Cell, Protocol, Script};
-use bench::report::{self, Row, Run};
+use bench::report::{self, Row};
+use bench::turns::{Side, alternate, balance_check, statement};
 use clap::Parser;
 use serde::Serialize;
-use sqllogic::wire::{Target, Wire, WireError};
 
 /// pgbench on PhantomDB and PostgreSQL 15 in turns: medians, ratios, server CPU per transaction.
 #[derive(Parser)]
@@ -107,7 +106,8 @@ fn run(options: &Options) -> Result<(), String> {
     let mut rows = Vec::new();
     println!("{}", report::table(subject_name, "postgres", &[]).trim_end());
     for cell in cells(options) {
-        let row = measure(options, &program, cell, &subject, &peer)?;
+        let run = |server| Side::of(server).run(&program, cell, options.seconds);
+        let row = alternate(cell, options.runs, || run(&subject), || run(&peer))?;
         let table = report::table(subject_name, "postgres", std::slice::from_ref(&row));
         println!("{}", table.lines().last().unwrap_or_default());
         rows.push(row);
@@ -145,39 +145,6 @@ fn cells(options: &Options) -> Vec<Cell> {
     cells
 }
 
-/// Runs a cell on both servers in turns; who goes first alternates too, so that neither has the warmer disk.
-fn measure(
-    options: &Options,
-    program: &Path,
-    cell: Cell,
-    subject: &Server,
-    peer: &Server,
-) -> Result<Row, String> {
-    let (mut first, mut second) = (Vec::new(), Vec::new());
-    for turn in 0..options.runs {
-        let mut sides = [(subject, &mut first), (peer, &mut second)];
-        if turn % 2 == 1 {
-            sides.reverse();
-        }
-        for (server, runs) in sides {
-            runs.push(one_run(program, server, cell, options.seconds)?);
-        }
-    }
-    Ok(Row::new(cell, first, second))
-}
-
-fn one_run(program: &Path, server: &Server, cell: Cell, seconds: u32) -> Result<Run, String> {
-    let before = cpu::of_tree(server.pid());
-    let outcome = pgbench::run(program, &server.target, cell, seconds)?;
-    let used = cpu::of_tree(server.pid()).saturating_sub(before);
-    Ok(Run {
-        tps: outcome.tps,
-        latency_ms: outcome.latency_ms,
-        cpu_us: used.as_secs_f64() * 1e6 / outcome.transactions.max(1) as f64,
-        failed: outcome.failed,
-    })
-}
-
 /// The server that is measured, and PhantomDB's port for its metrics.
 fn start_subject(
     options: &Options,
@@ -193,28 +160,4 @@ fn start_subject(
     let (mut server, http) = node.start_with_http()?;
     server.wait_ready(Duration::from_secs(60))?;
     Ok((server, Some(http)))
-}
-
-/// simple-update leaves tellers and branches alone, so the sums agree in pairs.
-fn balance_check(target: &Target) -> Result<String, String> {
-    let sum = |column: &str, table: &str| {
-        statement(target, &format!("SELECT coalesce(sum({column}), 0) FROM {table}"))
-    };
-    let (accounts, history) = (sum("abalance", "pgbench_accounts")?, sum("delta", "pgbench_history")?);
-    let (tellers, branches) = (sum("tbalance", "pgbench_tellers")?, sum("bbalance", "pgbench_branches")?);
-    if accounts == history && tellers == branches {
-        return Ok("consistent".into());
-    }
-    Err(format!(
-        "balances differ: accounts {accounts}, history {history}, tellers {tellers}, branches {branches}"
-    ))
-}
-
-fn statement(target: &Target, sql: &str) -> Result<String, String> {
-    let run = || -> Result<String, WireError> {
-        let mut wire = Wire::connect(target, Duration::from_secs(600))?;
-        let answers = wire.simple(sql)?;
-        Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
-    };
-    run().map_err(|error| format!("{sql}: {error}"))
 }

@@ -6,11 +6,9 @@ pub mod restore;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 pub use restore::{Loss, restore};
 
-/// The shim's source; it is compiled when a rig is made, a C compiler is needed to build the database anyway.
 const SHIM: &str = include_str!("../powercut/shim.c");
 
 /// Whether fsync and fdatasync do what they promise.
@@ -36,16 +34,7 @@ impl Rig {
     /// Compiles the shim in `place` and prepares `place/DIRECTORY`. The path is resolved: the shim compares paths.
     pub fn new(place: &Path, directory: &str) -> Result<Rig, String> {
         let place = place.canonicalize().map_err(|error| format!("{}: {error}", place.display()))?;
-        let (source, library) = (place.join("shim.c"), place.join("shim.so"));
-        fs::write(&source, SHIM).map_err(|error| error.to_string())?;
-        let output = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O2", "-w", "-pthread", "-o"])
-            .args([&library, &source])
-            .output()
-            .map_err(|error| format!("running cc: {error}"))?;
-        if !output.status.success() {
-            return Err(String::from_utf8_lossy(&output.stderr).into_owned());
-        }
+        let library = crate::shim::compile(&place, "shim", SHIM)?;
         let rig = Rig {
             library,
             directory: place.join(directory),

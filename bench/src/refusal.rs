@@ -7,8 +7,8 @@ use sqllogic::wire::WireError;
 
 /// SQLSTATEs after which a client runs its transaction again.
 const TRY_AGAIN: [&str; 3] = ["40001", "40P01", "55P03"];
-/// SQLSTATE classes of a server that goes away (shutdown, connection exceptions).
-const GOING: [&str; 2] = ["57P0", "08"];
+/// How the SQLSTATEs of a server that goes away begin: shutdown, connection exceptions, an outcome that is unknown.
+const GOING: [&str; 3] = ["57P0", "08", "40003"];
 
 /// What an error means to a client that does everything right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

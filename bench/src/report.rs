@@ -45,7 +45,7 @@ impl Row {
 }
 
 /// The median of a field; of an even count the mean of the middle two. Not a number if there are no runs.
-pub fn median(runs: &[Run], field: impl Fn(&Run) -> f64) -> f64 {
+pub fn median<T>(runs: &[T], field: impl Fn(&T) -> f64) -> f64 {
     let mut values: Vec<f64> = runs.iter().map(field).collect();
     values.sort_by(f64::total_cmp);
     let middle = values.len() / 2;
@@ -95,6 +95,6 @@ mod tests {
     fn medians() {
         assert_eq!(median(&[run(3.0), run(1.0), run(2.0)], |run| run.tps), 2.0);
         assert_eq!(median(&[run(4.0), run(1.0)], |run| run.tps), 2.5);
-        assert!(median(&[], |run| run.tps).is_nan());
+        assert!(median(&[], |run: &Run| run.tps).is_nan());
     }
 }

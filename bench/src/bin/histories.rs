@@ -1,13 +1,18 @@
-//! `histories`: runs transactions at each isolation level, kills the server meanwhile, and looks for what the level
-//! forbids.
+//! `histories`: runs transactions at each isolation level, kills the server or cuts a cluster apart meanwhile, and looks
+//! for what the level forbids.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
 
+use bench::failover::times::summary;
 use bench::histories::judge::{add_finals, judge};
-use bench::histories::site::Site;
+use bench::histories::partition::{Shape, Sight};
+use bench::histories::site::{Fault, Site};
 use bench::histories::{Level, Plan, Round, Workload, lists, plant};
+use bench::launch::LaunchError;
+use bench::launch::cluster::{self, Cluster};
+use bench::launch::network::Network;
 use bench::launch::node::Node;
 use clap::{Parser, ValueEnum};
 use sqllogic::wire::Target;
@@ -28,6 +33,19 @@ struct Options {
     /// Otherwise PhantomDB's binary; without it PostgreSQL 15 is put through the same (to try the rig itself).
     #[arg(long, conflicts_with = "url")]
     binary: Option<PathBuf>,
+    /// A cluster of so many nodes, whose sessions go through all of them.
+    #[arg(long, requires = "binary", value_parser = clap::value_parser!(u8).range(3..=9))]
+    nodes: Option<u8>,
+    /// Cuts of the cluster's network in each workload at each level, e.g. `whole,one-way,ring`, which is also what
+    /// the option means alone. It needs root and iproute2.
+    #[arg(long, requires = "nodes", value_delimiter = ',', num_args = 0.., default_missing_values = ["whole", "one-way", "ring"])]
+    partitions: Vec<Shape>,
+    /// The share of a cluster's transactions that only read, with `phantom.read_from = follower`.
+    #[arg(long, requires = "nodes", default_value_t = 20, value_parser = clap::value_parser!(u8).range(0..100))]
+    follower_percent: u8,
+    /// More arguments for `phantomdb start` on a cluster's nodes, e.g. `--memory=4GiB`.
+    #[arg(long, requires = "nodes", value_delimiter = ' ', allow_hyphen_values = true)]
+    start_args: Vec<String>,
     /// Some levels, e.g. `serializable`; without it all three.
     #[arg(long, value_delimiter = ',')]
     levels: Vec<Level>,
@@ -72,7 +90,7 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
         Err(error) => {
-            eprintln!("histories: {error}");
+            eprintln!("histories: {error}\nthe data is in {}", place.keep().display());
             ExitCode::FAILURE
         }
     }
@@ -81,11 +99,7 @@ fn main() -> ExitCode {
 /// Whether all is well.
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn run(options: &Options, place: &Path) -> Result<bool, String> {
-    let site = match &options.url {
-        Some(url) => Ok(Site::at(url.clone())),
-        None => Node::new(options.binary.as_deref(), place).and_then(Site::start),
-    };
-    let site = site.map_err(|error| error.to_string())?;
+    let site = site(options, place)?;
     let seed = options.seed.unwrap_or_else(rand::random);
     println!("histories: seed {seed}");
     let mut passed = true;
@@ -101,6 +115,13 @@ fn run(options: &Options, place: &Path) -> Result<bool, String> {
             tell(measure(options, &site, level, workload, seed));
         }
     }
+    describe_cuts(&site.cuts()).into_iter().for_each(|line| tell(Ok(line)));
+    if follower_share(options) > 0.0 {
+        tell(match site.follower_reads()? {
+            0 => Err("no statement ran on a follower: this run proves nothing of their reads".into()),
+            reads => Ok(format!("{reads} statements ran on followers")),
+        });
+    }
     if options.negative_control {
         for (level, promise) in
             [(Level::ReadCommitted, Level::RepeatableRead), (Level::RepeatableRead, Level::Serializable)]
@@ -112,11 +133,44 @@ fn run(options: &Options, place: &Path) -> Result<bool, String> {
     Ok(passed)
 }
 
+fn site(options: &Options, place: &Path) -> Result<Site, LaunchError> {
+    match (&options.url, &options.binary, options.nodes.map(usize::from)) {
+        (Some(url), ..) => Ok(Site::at(url.clone())),
+        (None, Some(binary), Some(nodes)) => {
+            let network = (!options.partitions.is_empty()).then(|| Network::enter(nodes)).transpose()?;
+            Site::found(Cluster::new(&cluster::model(binary, place, &options.start_args)?, nodes, network)?)
+        }
+        (None, binary, _) => Site::start(Node::new(binary.as_deref(), place)?),
+    }
+}
+
+fn follower_share(options: &Options) -> f64 {
+    options.nodes.map_or(0.0, |_| f64::from(options.follower_percent) / 100.0)
+}
+
+/// A line for each shape of cut that was made.
+fn describe_cuts(cuts: &[Sight]) -> Vec<String> {
+    let describe = |shape: &Shape| {
+        let cuts: Vec<&Sight> = cuts.iter().filter(|sight| sight.shape == *shape).collect();
+        let served = summary(cuts.iter().map(|sight| sight.served));
+        let mut line = format!("{} {shape:?} cuts: the majority served after {served}", cuts.len());
+        let (open, new): (Vec<_>, Vec<_>) = cuts.iter().filter_map(|sight| sight.refused).unzip();
+        if !open.is_empty() {
+            let (open, new) = (summary(open), summary(new));
+            line += &format!(
+                "\n      the minority refused an open session after {open}; a new client after {new}"
+            );
+        }
+        (!cuts.is_empty()).then_some(line)
+    };
+    Shape::value_variants().iter().filter_map(describe).collect()
+}
+
 fn chosen<T: ValueEnum>(some: &[T]) -> Vec<T> {
     if some.is_empty() { T::value_variants().to_vec() } else { some.to_vec() }
 }
 
-/// Runs a workload in rounds, each with its share of the kills.
+/// Runs a workload in rounds, each with its share of the faults.
 fn measure(
     options: &Options,
     site: &Site,
@@ -129,25 +183,30 @@ fn measure(
     let rounds = transactions.div_ceil(ROUND);
     let mut sum = Round::default();
     let part = |of: u64, round: u64| of * (round + 1) / rounds - of * round / rounds;
+    let cuts = options.partitions.iter().map(|shape| Fault::Partition(*shape));
+    let mut faults = cuts.chain((0..options.kills).map(|_| Fault::Kill));
+    let all_faults = options.partitions.len() as u64 + options.kills;
     for round in 0..rounds {
         let plan = Plan {
             level,
             sessions: options.sessions,
             transactions: part(transactions, round),
-            kills: part(options.kills, round),
+            faults: faults.by_ref().take(part(all_faults, round) as usize).collect(),
+            follower_share: follower_share(options),
             seed: seed.wrapping_add(round << 32),
         };
         let one = workload.round(site, &plan);
         sum.add(one.map_err(|error| format!("{} {workload:?}: {error}", level.sql()))?);
     }
     let line = format!(
-        "{:<15} {:<9} {:>7} committed, {:>6} aborted, {:>3} open, {} kills, {} anomalies, {:.1} s",
+        "{:<15} {:<9} {:>7} committed, {:>6} aborted, {:>3} open, {} kills, {} cuts, {} anomalies, {:.1} s",
         level.sql(),
         format!("{workload:?}"),
         sum.committed,
         sum.aborted,
         sum.open,
         options.kills,
+        options.partitions.len(),
         sum.anomalies.len(),
         began.elapsed().as_secs_f64(),
     );
@@ -189,7 +248,14 @@ fn recorded(
     seed: u64,
 ) -> Result<bench::histories::judge::Transactions, String> {
     let transactions = options.transactions.min(ROUND);
-    let plan = Plan { level, sessions: options.sessions, transactions, kills: 0, seed };
+    let plan = Plan {
+        level,
+        sessions: options.sessions,
+        transactions,
+        faults: Vec::new(),
+        follower_share: follower_share(options),
+        seed,
+    };
     let (mut history, finals) = lists::record(site, &plan)?;
     add_finals(&mut history, finals);
     Ok(history)

@@ -37,7 +37,8 @@ fn transaction(client: &mut Client<'_>, totals: &mut Totals) -> Result<(), WireE
     let from = client.random.random_range(1..=ACCOUNTS);
     let to = (from + client.random.random_range(1..ACCOUNTS) - 1) % ACCOUNTS + 1;
     let amount = client.random.random_range(1..100);
-    match client.random.random_range(0..10) {
+    let reading = if client.level > Level::ReadCommitted { 0..5 } else { 0..4 };
+    match client.choose(0..10, reading) {
         0..4 => totals.push(sum(client.rows("SELECT balance FROM history_bank")?)),
         4 if client.level > Level::ReadCommitted => {
             let mut rows = Vec::new();

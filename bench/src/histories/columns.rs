@@ -1,6 +1,5 @@
 //! A column with a default comes and goes while rows are inserted that do not name it: nobody ever sees one without it.
 
-use rand::Rng;
 use sqllogic::wire::WireError;
 
 use super::sessions::{Client, Record, run};
@@ -31,7 +30,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
 
 fn transaction(client: &mut Client<'_>, rows: &mut Rows) -> Result<(), WireError> {
     let newest = client.next_number();
-    match client.random.random_range(0..CHANGES) {
+    match client.choose(0..CHANGES, 25..CHANGES) {
         0 => {
             let column = client.rows(
                 "SELECT count(*) FROM pg_attribute WHERE attrelid = 'history_column'::regclass \

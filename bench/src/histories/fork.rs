@@ -29,7 +29,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
 }
 
 fn transaction(client: &mut Client<'_>, sights: &mut Sights) -> Result<(), WireError> {
-    if client.random.random_bool(0.4) {
+    if client.writes(0.4) {
         let id = client.number();
         return client.run(&format!("INSERT INTO history_fork VALUES ({id})"));
     }

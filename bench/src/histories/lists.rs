@@ -46,7 +46,7 @@ fn transaction(client: &mut Client<'_>, ops: &mut Vec<Op>) -> Result<(), WireErr
     let last = first + ACTIVE - 1;
     for _ in 0..client.random.random_range(1..=4) {
         let list = client.random.random_range(first..=last);
-        match client.random.random_range(0..10) {
+        match client.choose(0..10, 5..10) {
             0..5 => append(client, list, ops)?,
             5..7 => read(client, &format!("id = {list}"), &[list], ops)?,
             7 => read(client, &format!("twin = {list}"), &[list], ops)?,

@@ -34,7 +34,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
 
 fn transaction(client: &mut Client<'_>, sights: &mut Vec<Sight>) -> Result<(), WireError> {
     let counter = client.random.random_range(1..=COUNTERS);
-    if client.random.random_bool(0.5) {
+    if client.writes(0.5) {
         let sql =
             format!("UPDATE history_counter SET value = value + 1 WHERE id = {counter} RETURNING value");
         let value = single(client.rows(&sql)?)?;

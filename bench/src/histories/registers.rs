@@ -33,15 +33,15 @@ fn transaction(client: &mut Client<'_>, ops: &mut Vec<Op>) -> Result<(), WireErr
     for _ in 0..client.random.random_range(1..=3) {
         let register = client.random.random_range(1..=REGISTERS);
         let by_key = format!("SELECT id, number FROM history_register WHERE id = {register}");
-        match client.random.random_range(0..10) {
+        match client.choose(0..10, 5..10) {
             0..4 => {
                 let number = client.number();
                 ops.push(Op::Write { register, number });
                 client
                     .run(&format!("UPDATE history_register SET number = {number} WHERE id = {register}"))?;
             }
-            4..8 => ops.extend(parse(client.rows(&by_key)?)),
-            8 => ops.extend(parse(client.rows(&format!("{by_key} FOR UPDATE"))?)),
+            4 => ops.extend(parse(client.rows(&format!("{by_key} FOR UPDATE"))?)),
+            5..9 => ops.extend(parse(client.rows(&by_key)?)),
             _ => ops.extend(parse(client.rows(ALL)?)),
         }
     }

@@ -1,15 +1,19 @@
 //! Runs transactions from several sessions at once and records what each was told.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use rand::SeedableRng;
 use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use sqllogic::wire::{Wire, WireError};
 
 use super::site::Site;
 use super::{Level, Plan};
 use crate::refusal::{Refusal, refusal};
+
+/// Transactions after which a session of a cluster goes to the next node, so that all have clients after a fault.
+const STAY: usize = 100;
 
 /// How a transaction ended, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,8 @@ struct Shared {
     done: AtomicU64,
     next_number: AtomicU64,
     failed: AtomicBool,
+    /// Whether the last fault is over.
+    calm: AtomicBool,
 }
 
 /// One session, as a workload sees it.
@@ -47,6 +53,8 @@ pub struct Client<'a> {
     /// SQLSTATEs that this workload takes for an abort, beside conflicts and deadlocks.
     refusals: &'a [&'a str],
     pub level: Level,
+    /// Whether this transaction is for a follower: it must neither write nor lock.
+    pub reads_only: bool,
     pub random: StdRng,
 }
 
@@ -64,6 +72,16 @@ impl Client<'_> {
     /// Transactions that have ended in this round.
     pub fn done(&self) -> u64 {
         self.shared.done.load(Ordering::Relaxed)
+    }
+
+    /// Chooses among `all` kinds of steps, of which those in `reading` neither write nor lock.
+    pub fn choose(&mut self, all: Range<u64>, reading: Range<u64>) -> u64 {
+        self.random.random_range(if self.reads_only { reading } else { all })
+    }
+
+    /// Whether to write, which is done with this probability where it may be.
+    pub fn writes(&mut self, probability: f64) -> bool {
+        !self.reads_only && self.random.random_bool(probability)
     }
 
     /// Runs a statement for its effect.
@@ -94,7 +112,7 @@ pub fn numbers(wire: &mut Wire, sql: &str) -> Result<Vec<Vec<Option<u64>>>, Wire
     rows.into_iter().map(|row| row.into_iter().map(number).collect()).collect()
 }
 
-/// Runs `step` inside of transactions until the plan is done, and kills the server meanwhile as often as planned.
+/// Runs `step` inside of transactions until the plan is done, and strikes the site meanwhile as planned.
 pub fn run<T: Default + Send>(
     site: &Site,
     plan: &Plan,
@@ -107,18 +125,20 @@ pub fn run<T: Default + Send>(
         done: AtomicU64::new(0),
         next_number: AtomicU64::new(0),
         failed: AtomicBool::new(false),
+        calm: AtomicBool::new(plan.faults.is_empty()),
     };
     let ended: Vec<Result<Vec<Record<T>>, String>> = std::thread::scope(|scope| {
         let (shared, step) = (&shared, &step);
         let sessions: Vec<_> = (0..plan.sessions as u64)
             .map(|at| scope.spawn(move || session(site, plan, refusals, step, shared, at)))
             .collect();
-        let killed = kill(site, plan, shared);
+        let struck = strike(site, plan, shared);
+        shared.calm.store(true, Ordering::Relaxed);
         let mut ended: Vec<_> = sessions
             .into_iter()
             .map(|session| session.join().expect("a session's thread does not panic"))
             .collect();
-        ended.extend(killed.err().map(Err));
+        ended.extend(struck.err().map(Err));
         ended
     });
     let mut records = Vec::new();
@@ -128,19 +148,21 @@ pub fn run<T: Default + Send>(
     Ok(records)
 }
 
-/// Kills the server at even distances, counted in transactions.
-fn kill(site: &Site, plan: &Plan, shared: &Shared) -> Result<(), String> {
-    for kill in 1..=plan.kills {
-        while shared.done.load(Ordering::Relaxed) < plan.transactions * kill / (plan.kills + 1) {
-            if shared.failed.load(Ordering::Relaxed) {
-                return Ok(());
-            }
+/// Strikes at even distances, counted in transactions.
+fn strike(site: &Site, plan: &Plan, shared: &Shared) -> Result<(), String> {
+    let distance = plan.transactions / (plan.faults.len() as u64 + 1);
+    for (number, fault) in (1..).zip(&plan.faults) {
+        while shared.done.load(Ordering::Relaxed) < number * distance
+            && !shared.failed.load(Ordering::Relaxed)
+        {
             std::thread::sleep(Duration::from_millis(1));
         }
-        let restarted = site.kill_and_restart();
-        restarted.map_err(|error| {
+        if shared.failed.load(Ordering::Relaxed) {
+            break;
+        }
+        site.strike(*fault).map_err(|error| {
             shared.failed.store(true, Ordering::Relaxed);
-            format!("after kill -9: {error}")
+            format!("{fault:?}: {error}")
         })?;
     }
     Ok(())
@@ -160,18 +182,20 @@ fn session<T: Default>(
     };
     let random = StdRng::seed_from_u64(plan.seed.wrapping_add(at));
     let wire = site.connect().map_err(fault)?;
-    let mut client = Client { wire, shared, refusals, level: plan.level, random };
+    let mut client = Client { wire, shared, refusals, level: plan.level, reads_only: false, random };
     let mut records = Vec::new();
     let now = || u64::try_from(shared.began.elapsed().as_nanos()).unwrap_or(u64::MAX);
     while !shared.failed.load(Ordering::Relaxed)
-        && shared.started.fetch_add(1, Ordering::Relaxed) < plan.transactions
+        && (shared.started.fetch_add(1, Ordering::Relaxed) < plan.transactions
+            || !shared.calm.load(Ordering::Relaxed))
     {
+        client.reads_only = client.random.random_bool(plan.follower_share);
         let began = now();
         let mut seen = T::default();
         let (outcome, connection) = client.transaction(|client| step(client, &mut seen)).map_err(fault)?;
         records.push(Record { seen, outcome, began, ended: now() });
         shared.done.fetch_add(1, Ordering::Relaxed);
-        if connection == Connection::Lost {
+        if connection == Connection::Lost || (records.len().is_multiple_of(STAY) && site.is_cluster()) {
             client.wire = site.connect().map_err(fault)?;
         }
     }
@@ -190,7 +214,8 @@ impl Client<'_> {
         &mut self,
         steps: impl FnOnce(&mut Self) -> Result<(), WireError>,
     ) -> Result<(Outcome, Connection), WireError> {
-        let begin = format!("BEGIN ISOLATION LEVEL {}", self.level.sql());
+        let access = if self.reads_only { " READ ONLY; SET LOCAL phantom.read_from = follower" } else { "" };
+        let begin = format!("BEGIN ISOLATION LEVEL {}{access}", self.level.sql());
         if let Err(error) = self.run(&begin).and_then(|()| steps(self)) {
             return match self.read(&error) {
                 Refusal::Again => self.roll_back(),

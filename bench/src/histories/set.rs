@@ -50,7 +50,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
 }
 
 fn transaction(client: &mut Client<'_>, sights: &mut Vec<Sight>) -> Result<(), WireError> {
-    if client.random.random_bool(0.6) {
+    if client.writes(0.6) {
         let pair = client.number();
         sights.push(Sight::Added { pair });
         for half in 0..2 {

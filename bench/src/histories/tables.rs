@@ -12,7 +12,8 @@ use super::{Plan, Round};
 const ACTIVE: u64 = 8;
 /// Transactions after which one list retires and a new one begins.
 const RETIRE: u64 = 100;
-/// Two made the same table, or gave the same place in a list; or somebody made a table and took it back.
+/// Two made the same table, or gave the same place in a list; or somebody made a table and took it back, or
+/// reads one that is not made yet.
 const REFUSALS: [&str; 3] = ["23505", "42P07", "42P01"];
 
 /// Runs and judges.
@@ -36,10 +37,12 @@ fn transaction(client: &mut Client<'_>, ops: &mut Vec<Op>) -> Result<(), WireErr
     for _ in 0..client.random.random_range(1..=3) {
         let list = client.random.random_range(first..first + ACTIVE);
         let table = format!("history_tables.list_{list}");
-        client.run(&format!(
-            "CREATE TABLE IF NOT EXISTS {table} (place int PRIMARY KEY, number int NOT NULL)"
-        ))?;
-        if client.random.random_bool(0.4) {
+        if !client.reads_only {
+            client.run(&format!(
+                "CREATE TABLE IF NOT EXISTS {table} (place int PRIMARY KEY, number int NOT NULL)"
+            ))?;
+        }
+        if client.writes(0.4) {
             let number = client.number();
             ops.push(Op::Append { list, number });
             client.run(&format!(

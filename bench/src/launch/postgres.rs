@@ -3,7 +3,7 @@
 
 use std::ffi::CString;
 use std::fs::{self, File};
-use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -68,11 +68,18 @@ impl Postgres {
             command.arg(format!("--pwfile={}", file.display()));
         }
         self.give(&self.data_dir)?;
-        let output = command.stdin(Stdio::null()).output().map_err(io_error("running initdb"))?;
-        if output.status.success() {
-            return Ok(());
-        }
-        Err(LaunchError::Failed(format!("initdb: {}", String::from_utf8_lossy(&output.stderr).trim())))
+        succeed("initdb", command)
+    }
+
+    /// Instead of `init`: copies a running server, whose standby this one then is.
+    pub fn copy_from(&self, primary: &Target) -> Result<(), LaunchError> {
+        let made = fs::DirBuilder::new().mode(0o700).create(&self.data_dir);
+        made.map_err(io_error("making PostgreSQL's data directory"))?;
+        self.give(&self.data_dir)?;
+        let mut command = self.command("pg_basebackup");
+        command.args(["-h", &primary.host, "-p", &primary.port.to_string(), "-U", &primary.user]);
+        command.args(["--write-recovery-conf", "--checkpoint=fast", "-D"]).arg(&self.data_dir);
+        succeed("pg_basebackup", command)
     }
 
     /// Starts the server on a free port.
@@ -112,16 +119,55 @@ impl Postgres {
     }
 }
 
-/// Starts a fresh server to compare with: synced commits, caches of a size, and no checkpoint for want of log space.
+fn succeed(program: &str, mut command: Command) -> Result<(), LaunchError> {
+    let output = command.stdin(Stdio::null()).output().map_err(io_error(format!("running {program}")))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(LaunchError::Failed(format!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim())))
+}
+
+/// Starts a fresh server to compare with.
 pub fn start_peer(programs: &Path, data_dir: &Path, shared_buffers: &str) -> Result<Server, LaunchError> {
-    let mut postgres = Postgres::new(programs, data_dir);
-    postgres.settings = vec![
+    let postgres = peer(programs, data_dir, shared_buffers);
+    postgres.init()?;
+    start_ready(&postgres)
+}
+
+/// Starts a fresh server, the first of the answer, with two standbys, of which any one must have synced a commit
+/// before it is acknowledged.
+pub fn start_replicated(
+    programs: &Path,
+    place: &Path,
+    shared_buffers: &str,
+) -> Result<Vec<Server>, LaunchError> {
+    let mut primary = peer(programs, &place.join("primary"), shared_buffers);
+    primary.settings.push("synchronous_standby_names=ANY 1 (standby1, standby2)".into());
+    // A standby that falls behind during a load must still find its log.
+    primary.settings.push("wal_keep_size=8GB".into());
+    primary.init()?;
+    let mut servers = vec![start_ready(&primary)?];
+    for name in ["standby1", "standby2"] {
+        let mut standby = peer(programs, &place.join(name), shared_buffers);
+        standby.settings.push(format!("cluster_name={name}"));
+        standby.copy_from(&servers[0].target)?;
+        servers.push(start_ready(&standby)?);
+    }
+    Ok(servers)
+}
+
+/// Synced commits, caches of a size, and no checkpoint for want of log space.
+fn peer(programs: &Path, data_dir: &Path, shared_buffers: &str) -> Postgres {
+    let settings = vec![
         format!("shared_buffers={shared_buffers}"),
         "max_wal_size=8GB".into(),
         "checkpoint_timeout=15min".into(),
         "fsync=on".into(),
     ];
-    postgres.init()?;
+    Postgres { settings, ..Postgres::new(programs, data_dir) }
+}
+
+fn start_ready(postgres: &Postgres) -> Result<Server, LaunchError> {
     let mut server = postgres.start()?;
     server.wait_ready(Duration::from_secs(60))?;
     Ok(server)

@@ -70,13 +70,7 @@ fn transfer(id: usize, seq: i64, wire: &mut Wire, rng: &mut impl Rng) -> Result<
     let src = rng.random_range(0..ACCOUNTS);
     let dst = (src + rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
     let amount = rng.random_range(1..20);
-    let steps = [
-        "BEGIN".to_owned(),
-        format!("UPDATE bank_account SET balance = balance - {amount} WHERE id = {src}"),
-        format!("UPDATE bank_account SET balance = balance + {amount} WHERE id = {dst}"),
-        format!("INSERT INTO bank_ledger VALUES ({id}, {seq}, {src}, {dst}, {amount})"),
-    ];
-    for step in &steps {
+    for step in &transfer_steps(id, seq, src, dst, amount) {
         if let Err(error) = wire.simple(step) {
             return again_after_rollback(ended(error, false)?, wire);
         }
@@ -86,6 +80,16 @@ fn transfer(id: usize, seq: i64, wire: &mut Wire, rng: &mut impl Rng) -> Result<
         Ok(_) => Err("COMMIT was answered with something else".into()),
         Err(error) => again_after_rollback(ended(error, true)?, wire),
     }
+}
+
+/// A transfer up to its COMMIT.
+pub(super) fn transfer_steps(id: usize, seq: i64, src: i64, dst: i64, amount: i64) -> [String; 4] {
+    [
+        "BEGIN".to_owned(),
+        format!("UPDATE bank_account SET balance = balance - {amount} WHERE id = {src}"),
+        format!("UPDATE bank_account SET balance = balance + {amount} WHERE id = {dst}"),
+        format!("INSERT INTO bank_ledger VALUES ({id}, {seq}, {src}, {dst}, {amount})"),
+    ]
 }
 
 pub(super) fn again_after_rollback(end: End, wire: &mut Wire) -> Result<End, String> {

@@ -12,7 +12,8 @@ const TABLES: [&str; 8] =
     ["region", "nation", "part", "supplier", "partsupp", "customer", "orders", "lineitem"];
 
 /// Programs that the benchmark gets from PyPI: the generator, and the libraries that it compares with.
-const PACKAGES: [&str; 3] = ["tpchgen-cli==4.0.0", "duckdb", "datafusion"];
+const GENERATOR: &str = "tpchgen-cli==4.0.0";
+const PACKAGES: [&str; 3] = [GENERATOR, "duckdb", "datafusion"];
 
 /// A Python environment of the benchmark's own.
 pub struct Tools(PathBuf);
@@ -20,14 +21,23 @@ pub struct Tools(PathBuf);
 impl Tools {
     /// Installs what is missing into `directory`.
     pub fn install(directory: &Path) -> Result<Tools, String> {
+        Tools::with(directory, &PACKAGES)
+    }
+
+    /// The same for a rig that compares with no library.
+    pub fn install_generator(directory: &Path) -> Result<Tools, String> {
+        Tools::with(directory, &[GENERATOR])
+    }
+
+    fn with(directory: &Path, packages: &[&str]) -> Result<Tools, String> {
         let tools = Tools(directory.to_owned());
         if !tools.program("python").exists() {
             run(Command::new("python3").args(["-m", "venv"]).arg(directory))?;
         }
-        if !PACKAGES.iter().all(|package| tools.has(package)) {
+        if !packages.iter().all(|package| tools.has(package)) {
             run(Command::new(tools.program("python"))
                 .args(["-m", "pip", "install", "--quiet"])
-                .args(PACKAGES))?;
+                .args(packages))?;
         }
         Ok(tools)
     }
