@@ -167,6 +167,7 @@ impl Demo {
             .process_group(0)
             .kill_on_drop(true);
         // SAFETY: one system call between fork and exec. A demo that is killed leaves no nodes behind.
+        #[cfg(target_os = "linux")]
         unsafe {
             command.pre_exec(|| match libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) {
                 0 => Ok(()),
