@@ -2,10 +2,10 @@
 
 use super::binding::with_binder;
 use super::names::{find, no_relation};
-use super::table::{check_options, new_table, set_layout};
+use super::table::{check_options, new_table, persistence, set_layout};
 use super::{change, temporary, truncate, view};
 use crate::bind::bind_stored_again;
-use crate::catalog::{Descriptor, MaterializedView, Persistence, TableDescriptor, schema_name};
+use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{InsertSource, Modify, ModifyKind, Query};
 use crate::parse::definition::CreateTableAs;
@@ -32,7 +32,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
     check_options(&create.options)?;
     let columns = view::columns(&query, &create.columns, "too many column names were specified")?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
-    let persistence = if is_temporary { Persistence::Temporary } else { Persistence::Permanent };
+    let persistence = persistence(is_temporary, create.unlogged);
     let populated = create.with_data;
     let mut table = TableDescriptor {
         columns,

@@ -94,7 +94,7 @@ fn refuse_unbuilt(create: &CreateTable) -> Result<()> {
     let unbuilt = [
         (create.like.is_some(), "CREATE TABLE ... LIKE"),
         (create.inherits.is_some(), "CREATE TABLE ... INHERITS"),
-        (is_foreign(create), "this form of CREATE TABLE"),
+        (is_foreign(create) || create.query.is_some(), "this form of CREATE TABLE"),
     ];
     match unbuilt.iter().find(|(asked, _)| *asked) {
         Some((_, what)) => Err(SqlError::not_built(what)),
@@ -117,6 +117,15 @@ fn is_foreign(create: &CreateTable) -> bool {
         || create.hive_distribution != HiveDistributionStyle::NONE
 }
 
+pub(super) fn persistence(is_temporary: bool, unlogged: bool) -> Persistence {
+    match (is_temporary, unlogged) {
+        (true, _) => Persistence::Temporary,
+        // Nothing is lost by keeping its rows as safe as any other's.
+        (false, true) => Persistence::Unlogged,
+        (false, false) => Persistence::Permanent,
+    }
+}
+
 async fn begin(
     create: &CreateTable,
     schema: Oid,
@@ -132,12 +141,7 @@ async fn begin(
     };
     check_options(&options)?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
-    let persistence = match (is_temporary, create.unlogged) {
-        (true, _) => Persistence::Temporary,
-        // Nothing is lost by keeping its rows as safe as any other's.
-        (false, true) => Persistence::Unlogged,
-        (false, false) => Persistence::Permanent,
-    };
+    let persistence = persistence(is_temporary, create.unlogged);
     let on_commit = match create.on_commit {
         None | Some(AstOnCommit::PreserveRows) => OnCommit::PreserveRows,
         Some(AstOnCommit::DeleteRows) => OnCommit::DeleteRows,

@@ -255,6 +255,7 @@ pub struct CreateTableAs {
     pub name: ObjectName,
     pub if_not_exists: bool,
     pub temporary: bool,
+    pub unlogged: bool,
     pub materialized: bool,
     pub columns: Vec<Ident>,
     pub options: Vec<(String, String)>,

@@ -20,6 +20,10 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     // GLOBAL and LOCAL have no effect before TEMPORARY.
     let _ = c.take(&["global"]) || c.take(&["local"]);
     let temporary = c.take(&["temp"]) || c.take(&["temporary"]);
+    let unlogged = !temporary && c.take(&["unlogged"]);
+    if unlogged && c.word() != Some("table") {
+        return Ok(None);
+    }
     let misplaced = match c.word() {
         Some("database" | "materialized" | "type" | "domain" | "policy" | "statistics") => {
             or_replace || temporary
@@ -37,10 +41,10 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     } else if c.take(&["view"]) {
         Some(view(c, or_replace, temporary)?)
     } else if c.take(&["materialized", "view"]) {
-        Some(table_as(c, false, true)?)
+        Some(Definition::CreateTableAs(CreateTableAs { materialized: true, ..table_as(c)? }))
     } else if c.word() == Some("table") && is_from_query(c) {
         c.at += 1;
-        Some(table_as(c, temporary, false)?)
+        Some(Definition::CreateTableAs(CreateTableAs { temporary, unlogged, ..table_as(c)? }))
     } else if c.take(&["sequence"]) {
         let if_not_exists = c.take(&["if", "not", "exists"]);
         let name = c.object_name()?;
@@ -180,7 +184,7 @@ fn query(c: &Cursor<'_>, end: usize) -> Result<Box<Statement>> {
     }
 }
 
-fn table_as(c: &mut Cursor<'_>, temporary: bool, materialized: bool) -> Result<Definition> {
+fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let name = c.object_name()?;
     let columns = column_names(c)?;
@@ -210,17 +214,18 @@ fn table_as(c: &mut Cursor<'_>, temporary: bool, materialized: bool) -> Result<D
     };
     let query = query(c, c.tokens.len() - tail)?;
     c.at = c.tokens.len();
-    Ok(Definition::CreateTableAs(CreateTableAs {
+    Ok(CreateTableAs {
         name,
         if_not_exists,
-        temporary,
-        materialized,
+        temporary: false,
+        unlogged: false,
+        materialized: false,
         columns,
         options,
         on_commit,
         query,
         with_data,
-    }))
+    })
 }
 
 fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
@@ -254,6 +259,12 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
     let mut target = Cursor::new(c.text, c.tokens, c.end);
     target.at = at + 1;
     let temporary = target.take(&["temp"]) || target.take(&["temporary"]);
+    // It may also be the name of the table.
+    let is_last = c
+        .tokens
+        .get(at + 2)
+        .is_none_or(|next| word(&next.token, "from") || !matches!(next.token, Token::Word(_)));
+    let unlogged = !temporary && !is_last && target.take(&["unlogged"]);
     target.take(&["table"]);
     let name = target.object_name()?;
     let tokens = c.tokens[..at].iter().chain(&c.tokens[target.at..]).cloned().collect();
@@ -261,6 +272,7 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
         name,
         if_not_exists: false,
         temporary,
+        unlogged,
         materialized: false,
         columns: vec![],
         options: vec![],
