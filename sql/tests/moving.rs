@@ -4,6 +4,8 @@ use crate::support::{CLIENT, Client, sessions, start};
 use sql::Result;
 use sql::node::SqlNode;
 use sql::session::{Session, SessionImage};
+use sql::shared::Sessions;
+use sql::shared::hub::Places;
 use std::sync::Arc;
 use storage::vfs::SimVfs;
 
@@ -177,4 +179,17 @@ async fn no_process_id_is_there_twice() {
     assert_eq!(again.err().map(|error| error.code().code()), Some("55006"));
     let others = [(); 2].map(|()| Client::new(&node, &there, "ann"));
     assert_eq!(others.map(|other| other.0.handle().pid), [image.pid() - 1, image.pid() + 1]);
+}
+
+#[tokio::test]
+async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_ones() {
+    let (node, mut admin) = world().await;
+    let here = sessions();
+    here.begin_pids_at(admin.0.handle().pid + 1);
+    let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.image().unwrap());
+    let there = Sessions::new(Places { all: 3, reserved: 2 }, vec![]);
+    let resume = |image| Session::resume(node.clone(), &there, CLIENT, image);
+    let superuser = admin.0.image().unwrap();
+    let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];
+    assert_eq!(resume(&second).err().map(|error| error.code().code()), Some("53300"));
 }

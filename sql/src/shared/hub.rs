@@ -178,6 +178,8 @@ struct Table {
     by_pid: FxHashMap<i32, Arc<SessionHandle>>,
     /// How many of them have clients.
     clients: usize,
+    /// How many of those are no superusers.
+    others: usize,
     /// (database, channel) -> listeners.
     listeners: FxHashMap<(u32, Arc<str>), Vec<Arc<SessionHandle>>>,
     closing: bool,
@@ -271,7 +273,8 @@ impl Sessions {
                 break pid;
             }
         };
-        self.admit(&mut table, client, pid, rand::random())
+        let taken = table.clients;
+        self.admit(&mut table, client, taken, pid, rand::random())
     }
 
     /// Enters a session that comes from elsewhere; 55006 while its process id is in use.
@@ -285,13 +288,17 @@ impl Sessions {
         if table.by_pid.contains_key(&pid) {
             return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("process ID {pid} is in use")));
         }
-        Ok(self.admit(&mut table, Some(client), pid, secret)?)
+        // It had a place, whatever the order in which sessions come back. The reserved ones stay the superusers'.
+        let taken = table.others;
+        Ok(self.admit(&mut table, Some(client), taken, pid, secret)?)
     }
 
+    /// `taken`: the places that count against those that are not reserved.
     fn admit(
         self: &Arc<Sessions>,
         table: &mut Table,
         client: Option<Client>,
+        taken: usize,
         pid: i32,
         secret: [u8; 4],
     ) -> Result<SessionEntry, Refused> {
@@ -299,18 +306,18 @@ impl Sessions {
             return Err(Refused::ShuttingDown);
         }
         if let Some(client) = client {
-            let left = self.places.all.saturating_sub(table.clients);
-            if left == 0 {
+            if table.clients >= self.places.all {
                 return Err(Refused::TooMany);
             }
-            if client.rank == Rank::Other && left <= self.places.reserved {
+            if client.rank == Rank::Other && taken + self.places.reserved >= self.places.all {
                 return Err(Refused::Reserved);
             }
             table.clients += 1;
+            table.others += usize::from(client.rank == Rank::Other);
         }
         let handle = Arc::new(SessionHandle::new(pid, secret, client.map(|client| client.address)));
         table.by_pid.insert(pid, handle.clone());
-        Ok(SessionEntry { sessions: self.clone(), handle, is_client: client.is_some() })
+        Ok(SessionEntry { sessions: self.clone(), handle, rank: client.map(|client| client.rank) })
     }
 
     /// New sessions count their process ids from here: away from those of sessions that may still come from elsewhere.
@@ -460,7 +467,8 @@ impl Sessions {
 pub struct SessionEntry {
     pub sessions: Arc<Sessions>,
     pub handle: Arc<SessionHandle>,
-    is_client: bool,
+    /// Of its client, if it has one.
+    rank: Option<Rank>,
 }
 
 impl Drop for SessionEntry {
@@ -468,6 +476,7 @@ impl Drop for SessionEntry {
         self.sessions.unlisten(None, &self.handle);
         let mut table = self.sessions.table.write();
         table.by_pid.remove(&self.handle.pid);
-        table.clients -= usize::from(self.is_client);
+        table.clients -= usize::from(self.rank.is_some());
+        table.others -= usize::from(self.rank == Some(Rank::Other));
     }
 }
