@@ -106,7 +106,7 @@ pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
 
 /// Whether a literal of the text may be a moment. A word before a parenthesis is a function, which is
 /// called at every run; behind a backslash any word may hide.
-fn names_a_moment(text: &str) -> bool {
+pub(super) fn names_a_moment(text: &str) -> bool {
     let letters = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let mut rest = text;
     while let Some(start) = rest.find(letters) {

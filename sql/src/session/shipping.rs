@@ -1,6 +1,7 @@
 //! A session's queries that run on a follower.
 
 use super::lifecycle::{Session, Step};
+use super::plan_cache::names_a_moment;
 use super::portals::{Portal, PortalState};
 use super::statements::Prepared;
 use crate::Result;
@@ -18,7 +19,8 @@ impl Session {
     ) -> Result<Option<Box<Shipped>>> {
         let (Some(plan), Some(statement)) = (&prepared.plan, &prepared.statement) else { return Ok(None) };
         let info = self.info()?;
-        if !is_for_follower(plan, &mut self.context(&info)?)? {
+        // A follower reads the text at another time, and keeps what it has read.
+        if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {
             return Ok(None);
         }
         let modes = self.txn.modes;

@@ -57,7 +57,7 @@ async fn parameters_and_the_times_of_the_transaction_go_along() {
     assert_eq!(pair.there(&mut client, "EXECUTE p ('glad', '(1,x y)', NULL)").await, "1|NULL");
     assert_eq!(pair.statements(), 3);
     assert_eq!(pair.follower.streams.lock().len(), 1, "a stream is used again");
-    let times = "SELECT now(), 'now'::timestamptz, current_setting('transaction_isolation')";
+    let times = "SELECT now(), current_timestamp, current_setting('transaction_isolation')";
     for _ in 0..2 {
         client.rows("BEGIN ISOLATION LEVEL REPEATABLE READ").await;
         let there = pair.there(&mut client, &format!("{times} FROM t WHERE k = 1")).await;

@@ -28,6 +28,7 @@ async fn what_needs_the_leader_stays_there_wherever_it_hides() {
         "SELECT nextval('s') FROM t",
         "SELECT k FROM t WHERE k IN (SELECT pg_backend_pid())",
         "SELECT k FROM t ORDER BY clock_timestamp()",
+        "SELECT k FROM t WHERE now() <@ '(,now]'::tstzrange",
         "SELECT txid_current_snapshot() FROM t",
         "SELECT body(k) FROM t",
         "SELECT total(k) FROM t",
