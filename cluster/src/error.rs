@@ -28,6 +28,12 @@ pub enum Error {
         range.0
     )]
     Stale { range: RangeId },
+    /// The leader's log differs from what this node knows to be committed.
+    #[error(
+        "raft group {}: this node has commits that its cluster has lost, as after a node was restored from a copy; keep this data directory, and see phantomdb recover",
+        range.0
+    )]
+    Diverged { range: RangeId },
     /// An entry or descriptor was written by a newer version of the program.
     #[error("raft group {} holds a command of version {found}, this version of phantomdb knows {supported}", range.0)]
     NewerCommand { range: RangeId, found: u8, supported: u8 },

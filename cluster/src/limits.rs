@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-/// Bytes of one proposed batch. Larger transactions spill and commit by reference.
-pub const MAX_BATCH_BYTES: usize = 32 << 20;
+/// Bytes of one proposed batch: above the largest row, which has to reach the followers. Large transactions spill and
+/// commit by reference.
+pub const MAX_BATCH_BYTES: usize = 65 << 20;
 /// Bytes of batches proposed and not yet applied, a node. Above it proposals are refused; a single
 /// batch is always let in when nothing else waits.
 pub const MAX_QUEUED_BYTES: usize = 32 << 20;
@@ -31,6 +32,8 @@ pub const TSO_PATIENCE: Duration = Duration::from_secs(10);
 pub const ENGINE_FULL_PAUSE: Duration = Duration::from_millis(200);
 /// How long proposals are refused after the log's device was full, before it is tried again.
 pub const LOG_FULL_PAUSE: Duration = Duration::from_millis(200);
+/// A full disk is logged so often at most.
+pub const TELL_FULL_EVERY: Duration = Duration::from_secs(10);
 /// Quiet time after which the last record of the log is sealed.
 pub const SEAL_AFTER: Duration = Duration::from_millis(20);
 

@@ -1,7 +1,7 @@
 //! The network between nodes: framed TCP, with mutual TLS unless the cluster is insecure.
 //!
 //! - A node finds its cluster (`join`) and keeps who it is in its data directory (`identity`, `tls`).
-//! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in.
+//! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `gate`.
 //! - Towards each other node there is one for pulses and one for frames (`peers`, in the bytes of `wire`), so that a promise
 //!   never waits behind data; a snapshot has one of its own (`transfer`), and so has each client that is handed on.
 //! - A `request` is one question of a node or an operator; the leader answers it (`admin`). `upkeep` is what every node does
@@ -10,6 +10,7 @@
 //! Two threads: `pulse` has the pulses and their timer and nothing else, `rpc` has all the rest.
 
 mod admin;
+mod gate;
 mod identity;
 mod join;
 mod link;
@@ -32,6 +33,7 @@ use tokio::sync::{oneshot, watch};
 use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId};
+pub use gate::{Gate, Pass};
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{Entrance, enter};
 pub use link::{Link, Refusal};

@@ -3,7 +3,6 @@
 //! - `caller`: what steps of sagas say to other systems.
 //! - `cli`: the command line. `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
-//! - `gate`: how many connections a port may have.
 //! - `machine`: what the operating system gives to the process, `descriptors`: who gets its open files.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it leads. `password`: the one of `postgres` on the first start.
@@ -18,7 +17,6 @@ pub mod cli;
 pub mod config;
 pub mod demo;
 mod descriptors;
-mod gate;
 mod http;
 mod inside;
 pub mod machine;

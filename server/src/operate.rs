@@ -61,17 +61,26 @@ fn refused(operator: &Operator, error: &NetError) -> StartError {
 
 async fn ask(show: &Show) -> Result<Status, StartError> {
     let operator = operator(&show.target)?;
-    operator.status().await.map_err(|error| refused(&operator, &error))
+    patiently(&operator, async || operator.status().await).await
+}
+
+/// Asks again while the answer is "later", as it is during a failover.
+async fn patiently<T>(
+    operator: &Operator,
+    ask: impl AsyncFn() -> Result<T, NetError>,
+) -> Result<T, StartError> {
+    let began = Instant::now();
+    loop {
+        match ask().await {
+            Err(NetError::Refused(Refusal::Later(_))) if began.elapsed() < PATIENCE => sleep(ASK_EVERY).await,
+            answer => return answer.map_err(|error| refused(operator, &error)),
+        }
+    }
 }
 
 async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), StartError> {
     let (mut operator, id, began) = (operator(&node.target)?, NodeId(node.id), Instant::now());
-    while let Err(error) = operator.set_state(id, state).await {
-        if !matches!(error, NetError::Refused(Refusal::Later(_))) || began.elapsed() > PATIENCE {
-            return Err(refused(&operator, &error));
-        }
-        sleep(ASK_EVERY).await;
-    }
+    patiently(&operator, async || operator.set_state(id, state).await).await?;
     let (mut heard_at, mut is_told, mut others) = (Instant::now(), false, vec![]);
     loop {
         match operator.status().await {

@@ -65,11 +65,18 @@ fn report(node: NodeId, recovery: &Recovery) -> String {
     let millis = i64::try_from(recovery.known_until.millis()).unwrap_or(i64::MAX);
     let until = jiff::Timestamp::from_millisecond(millis)
         .map_or_else(|error| error.to_string(), |at| format!("{at:.0}"));
+    let torn = match recovery.data_ranges {
+        0 | 1 => "",
+        _ => {
+            "may tear    the last transactions: each range keeps what it has. Check constraints and run REINDEX\n"
+        }
+    };
     format!(
         "node        {}, of the voters {voters}\n\
          knows       commits up to about {until}, and {} entries in all\n\
          may lose    commits that only other nodes had, which were acknowledged to their clients\n\
          may gain    {} entries that it holds unconfirmed, whose clients may have got no answer\n\
+         {torn}\
          removes     nodes {others}\n",
         node.0, recovery.entries, recovery.uncertain_entries,
     )

@@ -2,12 +2,12 @@
 
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
-use crate::gate::Gate;
 use crate::http::{self, Status};
 use crate::node::{Node, Ports};
 use crate::pgwire::{Listener, NetworkThreads, Shared};
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
+use cluster::net::Gate;
 use cluster::net::{Host, Link};
 use parking_lot::RwLock;
 use std::net::SocketAddr;

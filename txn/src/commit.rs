@@ -38,8 +38,8 @@ use crate::planted::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, departures, key, unlogged};
 
-/// Bytes of a write buffer that commits in one proposal: half of what a raft entry may have.
-const MAX_ONE_ROUND: usize = cluster::limits::MAX_BATCH_BYTES / 2;
+/// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
+const MAX_ONE_ROUND: usize = cluster::limits::MAX_QUEUED_BYTES / 2;
 
 /// How a transaction ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

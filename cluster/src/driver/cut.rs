@@ -5,17 +5,12 @@
 //! the other's snapshot, and no leader serves without a third. So what a replica lacks goes only while some node serves,
 //! which holds everything, and unless the disk is full one checkpoint later.
 
-use std::time::Duration;
-
 use storage::engine::RangeId;
 
 use super::{Driver, PlantedBug};
 use crate::Result;
 use crate::group::Group;
-use crate::limits::MAX_KEPT_BYTES;
-
-/// A full disk is told so often at most.
-const WARN_EVERY: Duration = Duration::from_secs(10);
+use crate::limits::{MAX_KEPT_BYTES, TELL_FULL_EVERY};
 
 impl<W> Driver<W> {
     /// Whether old log segments keep the log above its size.
@@ -82,7 +77,7 @@ impl<W> Driver<W> {
     pub(super) fn note_full_disk(&mut self) {
         let now = self.env.mono();
         self.timers.lacks_room = true;
-        if self.timers.full_told_at.is_none_or(|at| at + WARN_EVERY <= now) {
+        if self.timers.full_told_at.is_none_or(|at| at + TELL_FULL_EVERY <= now) {
             self.timers.full_told_at = Some(now);
             tracing::error!("no space left on device: the raft log takes no entries until there is room");
         }

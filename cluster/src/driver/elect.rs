@@ -210,6 +210,10 @@ impl<W> Driver<W> {
             self.work.fault = Some(Error::Stale { range });
             return;
         }
+        if group.is_contradicted_by(&message) {
+            self.work.fault = Some(Error::Diverged { range });
+            return;
+        }
         group.kept = group.kept.max(kept);
         let (now, from) = (self.env.mono(), NodeId(message.from));
         let asks = matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);

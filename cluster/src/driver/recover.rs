@@ -19,6 +19,8 @@ pub struct Recovery {
     /// The members that it removes.
     pub others: Vec<Member>,
     pub voters: Vec<NodeId>,
+    /// With several, each is as far as its own log goes.
+    pub data_ranges: usize,
     /// Of all its logs, since the founding: tells which of two nodes knows more.
     pub entries: u64,
     /// Entries that this node holds without knowing whether they were committed.
@@ -38,7 +40,8 @@ impl<W> Driver<W> {
             self.groups.values().map(|group| group.last_index() - group.applied_index()).sum();
         let entries = self.groups.values().map(|group| group.last_index()).sum();
         let known_until = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
-        Ok(Recovery { others, voters: meta.voters(), entries, uncertain_entries, known_until })
+        let data_ranges = self.groups.len().saturating_sub(1);
+        Ok(Recovery { others, voters: meta.voters(), data_ranges, entries, uncertain_entries, known_until })
     }
 
     /// For a driver that was just opened. If it is interrupted it can be done again.

@@ -58,6 +58,25 @@ impl<W> Group<W> {
         }
     }
 
+    /// Whether a leader has other entries than those that were committed here. That takes a voter which has forgotten them.
+    pub(crate) fn is_contradicted_by(&self, message: &Message) -> bool {
+        let log = &self.raw.raft.raft_log;
+        let known = |index| log.term(index).ok().filter(|term| *term > 0);
+        let differs = |(index, term): (u64, u64)| match known(index) {
+            Some(own) => own != term,
+            // Terms only rise along a log.
+            None => known(log.committed).is_some_and(|last| last < term),
+        };
+        let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
+        let told = [(message.index, message.log_term)].into_iter().chain(entries);
+        message.msg_type == MessageType::MsgAppend
+            && message.term >= self.term()
+            && told
+                .take_while(|(index, _)| *index <= log.committed)
+                .filter(|(_, term)| *term > 0)
+                .any(differs)
+    }
+
     /// Whether it lacks entries that its leader has let go: it cannot win before it has had a snapshot.
     pub(crate) fn is_left_behind(&self) -> bool {
         self.last_index() < self.candidacy.cut

@@ -49,7 +49,9 @@ impl Net {
     pub(super) async fn pass_on(&self, request: Request) -> Result<Reply, Refusal> {
         let seat = self.node()?.seat().borrow().clone();
         let Seat::At(leader, _) = seat else { return self.decide(request).await };
-        let link = self.dial(leader, Purpose::Request).await.map_err(later)?;
+        let link = self.dial(leader, Purpose::Request).await;
+        let link =
+            link.map_err(|error| later(format!("its leader, node {}, does not answer: {error}", leader.0)))?;
         Ok(request::ask(link, &request).await?)
     }
 
@@ -148,9 +150,12 @@ impl Net {
             (_, MemberState::Draining) if !others.iter().any(could_lead) => {
                 never("is the last voter that is active")
             }
-            (_, MemberState::Decommissioning) if voters.contains(&node) && others.len() < LEAST_VOTERS => {
+            // Without a spare that a voter is waiting for, the others would be too few as well.
+            (_, MemberState::Decommissioning)
+                if (voters.contains(&node) || voters.len() > 1) && others.len() < LEAST_VOTERS =>
+            {
                 never(&format!(
-                    "votes, and fewer than {LEAST_VOTERS} nodes would be left: start another one first"
+                    "is needed: fewer than {LEAST_VOTERS} nodes would be left; start another one first"
                 ))
             }
             _ => {

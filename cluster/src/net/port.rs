@@ -1,5 +1,6 @@
 //! The rpc port: finds out who has come, and takes each connection to what it is for.
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -8,15 +9,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 
 use super::link::{Caller, HANDSHAKE_LIMIT, Hello, Link, Preamble, Purpose, Welcome, within};
 use super::tls::{self, Prover};
-use super::{Net, NetError, Refusal, transfer, wire};
+use super::{Gate, Net, NetError, Refusal, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
-/// Connections of which it is not known yet who they are; further ones wait in the kernel's queue.
+/// Connections of which it is not known yet who they are; a further one turns the oldest out.
 const MOST_UNKNOWN: usize = 256;
 /// Pause after an accept that failed, for want of file descriptors say.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -29,15 +29,18 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
         Ok(port) => port,
         Err(error) => return tracing::error!(%error, "the rpc port failed"),
     };
-    let (unknown, told_at) = (Arc::new(Semaphore::new(MOST_UNKNOWN)), Arc::new(Mutex::new(None)));
-    while let Ok(place) = unknown.clone().acquire_owned().await {
+    let (gate, told_at) = (Gate::new(MOST_UNKNOWN), Arc::new(Mutex::new(None)));
+    loop {
         let Ok((socket, peer)) = port.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let (net, told_at) = (net.clone(), told_at.clone());
+        let (net, told_at, place) = (net.clone(), told_at.clone(), gate.enter());
         tokio::spawn(async move {
-            let admitted = within(HANDSHAKE_LIMIT, net.admit(socket)).await;
+            let admitted = tokio::select! {
+                admitted = within(HANDSHAKE_LIMIT, net.admit(socket)) => admitted,
+                () = poll_fn(|cx| place.poll_turned_out(cx)) => return,
+            };
             drop(place);
             match admitted {
                 Ok((link, hello)) => net.clone().dispatch(link, hello).await,

@@ -143,6 +143,10 @@ impl Mailbox {
         self.bell.notify_all();
     }
 
+    pub(super) fn is_closed(&self) -> bool {
+        self.closed.load(SeqCst)
+    }
+
     pub(super) fn set_engine_full(&self, full: bool) {
         self.engine_full.store(full, SeqCst);
     }

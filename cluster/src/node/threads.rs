@@ -9,7 +9,7 @@ use super::checkpoint::Checkpointer;
 use super::mailbox::{Ending, Mailbox, Ticket};
 use crate::driver::{Driver, Event, Step};
 use crate::lease::nanos;
-use crate::limits::{ENGINE_FULL_PAUSE, MAX_TURN_BYTES, MAX_TURN_EVENTS, SEAL_AFTER, TICK};
+use crate::limits::{ENGINE_FULL_PAUSE, MAX_TURN_BYTES, MAX_TURN_EVENTS, SEAL_AFTER, TELL_FULL_EVERY, TICK};
 use crate::metrics::Counters;
 use crate::transport::Frame;
 use crate::{Env, Error, Result};
@@ -32,7 +32,14 @@ impl Threads {
         let own = Arc::clone(&checkpointer);
         let checkpoints = spawn("checkpoint", move || own.run())?;
         let own = Arc::clone(&checkpointer);
-        let turns = spawn("loop", move || Loop { driver, mailbox, checkpointer: own, env, tick_at }.run())?;
+        let turns = spawn("loop", move || {
+            let (ending, full_told_at) = (mailbox.clone(), None);
+            match (Loop { driver, mailbox, checkpointer: own, env, tick_at, full_told_at }).run() {
+                // As after kill -9: the next start replays the log.
+                Err(Error::Storage(storage::Error::DiskFull { .. })) if ending.is_closed() => Ok(()),
+                ended => ended,
+            }
+        })?;
         Ok(Threads { turns, checkpoints, checkpointer })
     }
 
@@ -50,6 +57,7 @@ impl Threads {
 fn spawn(name: &'static str, work: impl FnOnce() -> Result<()> + Send + 'static) -> Result<JoinHandle<()>> {
     let guarded = move || match catch_unwind(AssertUnwindSafe(work)) {
         Ok(Ok(())) => {}
+        Ok(Err(error @ (Error::Stale { .. } | Error::Diverged { .. }))) => step_out(&error),
         Ok(Err(error)) => fatal(name, &error.to_string()),
         Err(_) => fatal(name, "panicked"),
     };
@@ -58,11 +66,18 @@ fn spawn(name: &'static str, work: impl FnOnce() -> Result<()> + Send + 'static)
 }
 
 /// Ends the process: what is in memory can no longer be trusted to be what is on the disk.
-#[expect(clippy::disallowed_methods, reason = "the one place that ends the process")]
+#[expect(clippy::disallowed_methods, reason = "the one place that aborts the process")]
 fn fatal(thread: &str, what: &str) -> ! {
     tracing::error!(thread, what, "a thread that must not fail has failed");
     eprintln!("phantomdb: fatal: {thread} thread: {what}");
     std::process::abort()
+}
+
+/// Ends the process: nothing has failed here, but this directory and its cluster do not belong together.
+fn step_out(why: &Error) -> ! {
+    eprintln!("phantomdb: {why}");
+    // SAFETY: ends the process at once, without destructors that other threads could meet.
+    unsafe { libc::_exit(1) }
 }
 
 /// Turns for as long as that gets the node anywhere without others: before any thread runs.
@@ -84,6 +99,7 @@ struct Loop {
     env: Arc<dyn Env>,
     /// `None`: the node has no network, and nothing of it is timed.
     tick_at: Option<Duration>,
+    full_told_at: Option<Duration>,
 }
 
 impl Loop {
@@ -158,7 +174,9 @@ impl Loop {
                     self.answer();
                     self.checkpointer.hurry();
                 }
-                Err(Error::Storage(storage::Error::DiskFull { .. })) => self.pause(),
+                Err(Error::Storage(storage::Error::DiskFull { .. })) if !self.mailbox.is_closed() => {
+                    self.pause()
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -179,7 +197,11 @@ impl Loop {
     /// The engine's device is full. What is committed stays in the log and is applied when there is
     /// room; until then nothing new is let in.
     fn pause(&mut self) {
-        tracing::error!("no space left on device: the engine cannot apply and waits for room");
+        let now = self.env.mono();
+        if self.full_told_at.is_none_or(|at| at + TELL_FULL_EVERY <= now) {
+            self.full_told_at = Some(now);
+            tracing::error!("no space left on device: the engine cannot apply and waits for room");
+        }
         self.mailbox.set_engine_full(true);
         // For the other nodes this is a disk that has hung for long enough.
         self.driver.shared().liveness.waits_for_disk(Some(Duration::ZERO));

@@ -1,6 +1,6 @@
 //! The HTTP port's connections: few, and the oldest makes room for the next one, so that `/health` always answers.
 
-use crate::gate::{Gate, Pass};
+use cluster::net::{Gate, Pass};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;

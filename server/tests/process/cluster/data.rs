@@ -1,6 +1,6 @@
 //! Every node has all of the data, however it came.
 
-use super::nodes::{Nodes, comes, metric};
+use super::nodes::{INSECURE, Nodes, comes, metric};
 use crate::process::harness::value;
 
 const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "1MiB"];
@@ -70,4 +70,15 @@ async fn followers_read_the_last_commit_and_a_new_index_has_the_rows_of_all_node
     assert!(follower_reads(&nodes) > 0.0);
     assert!(nodes.value(3, "EXPLAIN SELECT k FROM t WHERE v = 2").await.contains("t_v_idx"));
     assert_eq!(nodes.value(3, "SELECT count(k) FROM t WHERE v = 2").await, "100");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_largest_rows_reach_the_followers() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    nodes.value(1, "CREATE TABLE t (k int PRIMARY KEY, pad text)").await;
+    let insert = "INSERT INTO t VALUES (1, repeat('x', 34 << 20)) ON CONFLICT DO NOTHING";
+    // On a slow disk its sync may cost the lease.
+    comes("the row", async || nodes.client(1).await.batch_execute(insert).await.ok()).await;
+    nodes.kill(1);
+    assert_eq!(nodes.value(2, "SELECT length(pad) >> 20 FROM t").await, "34");
 }

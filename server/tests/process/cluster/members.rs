@@ -1,7 +1,8 @@
 //! Nodes come and go: the steps of docs/operations.md.
 
-use super::nodes::{INSECURE, Nodes, run};
-use crate::process::harness::{Server, value};
+use super::nodes::{INSECURE, Nodes, comes, run};
+use crate::process::harness::{Server, binary, value};
+use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
@@ -62,4 +63,21 @@ async fn the_last_node_is_recovered_and_grows_again() {
     nodes.have_voters(&[last, 4, 5]).await;
     nodes.kill(last);
     assert_eq!(nodes.value(5, "TABLE t").await, "5");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_spare_that_a_leaving_voter_waits_for_stays() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    nodes.start(4);
+    nodes.kill(4);
+    let dir = nodes.dir(1);
+    let mut waits =
+        Command::new(binary()).args(["node", "decommission", "3", "--data-dir"]).arg(dir).spawn().unwrap();
+    let state = "SELECT state FROM pg_nodes WHERE id = 3";
+    comes("the order", async || (nodes.value(1, state).await != "active").then_some(())).await;
+    waits.kill().unwrap();
+    waits.wait().unwrap();
+    assert!(
+        nodes.operate(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left")
+    );
 }

@@ -99,3 +99,38 @@ async fn an_old_copy_and_another_database_stay_out() {
     assert_eq!(value(&other.client().await, "SELECT count(*) FROM pg_nodes").await, "1");
     assert_eq!(nodes.value(leader, "SELECT count(*) FROM pg_nodes").await, "3");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founder_that_has_lost_its_disk_begins_no_second_cluster() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let address = rpc(&nodes.running[&1]);
+    nodes.kill(1);
+    nodes.leader().await;
+    let refused = refusal(&nodes.dir(9), &["--insecure", "--rpc-addr", &address]);
+    assert!(refused.contains("expects a node at this address"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_ends_rather_than_lose_commits_that_a_restored_one_has_forgotten() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, restored, away] = nodes.parts().await;
+    nodes.value(leader, "CREATE TABLE t (k int)").await;
+    nodes.running[&restored].signal(libc::SIGSTOP);
+    assert!(
+        Command::new("cp").arg("-a").arg(nodes.dir(restored)).arg(nodes.dir(8)).status().unwrap().success()
+    );
+    nodes.running[&restored].signal(libc::SIGCONT);
+    nodes.kill(away);
+    for _ in 0..5 {
+        nodes.value(leader, "INSERT INTO t VALUES (1)").await;
+    }
+    nodes.kill(leader);
+    nodes.kill(restored);
+    std::fs::remove_dir_all(nodes.dir(restored)).unwrap();
+    std::fs::rename(nodes.dir(8), nodes.dir(restored)).unwrap();
+    nodes.start(restored);
+    nodes.start(away);
+    nodes.leader().await;
+    let refused = refusal(&nodes.dir(leader), &nodes.words());
+    assert!(refused.contains("has commits that its cluster has lost"), "{refused}");
+}

@@ -2,7 +2,7 @@
 //! it is.
 //!
 //! Whoever comes when all places are taken gets that of the connection that has waited longest without being known. So
-//! there is always a way in: sessions have a limit of their own (`sql::shared::Sessions`), below the SQL port's.
+//! there is always a way in, if those that are known have a lower limit of their own, as sessions do.
 
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
-pub(crate) struct Gate {
+/// See the module.
+pub struct Gate {
     most: usize,
     state: Mutex<State>,
 }
@@ -32,18 +33,18 @@ struct Call {
 }
 
 /// A connection's place, until dropped.
-pub(crate) struct Pass {
+pub struct Pass {
     gate: Arc<Gate>,
     number: u64,
     call: Arc<Call>,
 }
 
 impl Gate {
-    pub(crate) fn new(most: usize) -> Arc<Gate> {
+    pub fn new(most: usize) -> Arc<Gate> {
         Arc::new(Gate { most, state: Mutex::default() })
     }
 
-    pub(crate) fn enter(self: &Arc<Gate>) -> Pass {
+    pub fn enter(self: &Arc<Gate>) -> Pass {
         let mut state = self.state.lock();
         let (number, call) = (state.next, Arc::new(Call::default()));
         state.next += 1;
@@ -61,12 +62,12 @@ impl Gate {
 
 impl Pass {
     /// It is known who this is: nobody takes the place any more.
-    pub(crate) fn is_known(&self) {
+    pub fn is_known(&self) {
         self.gate.state.lock().waiting.remove(&self.number);
     }
 
     /// Ready when somebody else needs the place.
-    pub(crate) fn poll_turned_out(&self, cx: &mut Context<'_>) -> Poll<()> {
+    pub fn poll_turned_out(&self, cx: &mut Context<'_>) -> Poll<()> {
         self.call.waker.register(cx.waker());
         if self.call.was_made.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
     }
