@@ -1,6 +1,6 @@
 //! The clock: the one door through which this crate sees time.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// What a node asks of the machine it runs on. A simulator answers with virtual time.
 pub trait Env: Send + Sync + 'static {
@@ -13,18 +13,30 @@ pub trait Env: Send + Sync + 'static {
 /// The operating system's clocks.
 #[derive(Debug)]
 pub struct SystemEnv {
-    start: Instant,
+    start: Duration,
 }
 
 impl Default for SystemEnv {
     fn default() -> SystemEnv {
-        SystemEnv { start: Instant::now() }
+        SystemEnv { start: since_boot() }
     }
+}
+
+/// `Instant` stands still while the machine sleeps, and a lease would outlast its promises.
+fn since_boot() -> Duration {
+    #[cfg(target_os = "linux")]
+    const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+    #[cfg(not(target_os = "linux"))]
+    const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
+    let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: it writes to `now` and nowhere else.
+    assert_eq!(unsafe { libc::clock_gettime(CLOCK, &raw mut now) }, 0, "the system has a monotonic clock");
+    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
 }
 
 impl Env for SystemEnv {
     fn mono(&self) -> Duration {
-        self.start.elapsed()
+        since_boot().saturating_sub(self.start)
     }
 
     #[expect(clippy::disallowed_methods, reason = "this is the wall clock's one door")]

@@ -71,8 +71,7 @@ pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
     wanted?;
     let installed = take_in(net, &mut link, marks).await;
     let inbox = net.inbox.clone();
-    // A node that stops may be in the middle of it: its next start knows what to do.
-    aside(move || if inbox.decided()?.is_none() { inbox.clear() } else { Ok(()) }).await?;
+    aside(move || inbox.discard()).await?;
     let verdict: Verdict = installed.or_else(|error| {
         tracing::warn!(%error, "a snapshot was not installed");
         later(&error.to_string())
