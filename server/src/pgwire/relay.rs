@@ -20,6 +20,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 const READ_BYTES: usize = 32 << 10;
 /// Bytes that are kept after they were sent, at least: more than a client sends while a leader says that it goes.
 const KEPT_BYTES: usize = 256 << 10;
+/// The message with which a client leaves.
+const TERMINATE: &[u8] = b"X\0\0\0\x04";
 
 /// Why a relay stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,6 +176,8 @@ impl<'v> Relay<'v> {
                 visitor.input = Input::of(bytes);
                 Parting::GoesOn
             }
+            // The leader has closed because it was asked to, and may be quicker at that than the client.
+            _ if up.bytes.ends_with(TERMINATE) => Parting::Over,
             _ => Parting::Lost,
         }
     }

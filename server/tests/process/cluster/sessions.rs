@@ -2,6 +2,8 @@
 
 use super::nodes::{INSECURE, Nodes, comes, metric};
 use crate::process::harness::{code, connect, value};
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use tokio_postgres::NoTls;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -117,4 +119,21 @@ async fn a_leader_without_a_majority_answers_nothing() {
     assert_eq!(code(&connect(&nodes.running[&leader].login()).await.unwrap_err()), "57P03");
     nodes.start(a);
     assert_eq!(nodes.value(leader, "SELECT v FROM t").await, "2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_says_goodbye_to_a_follower_gets_no_error() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [_, follower, _] = nodes.parts().await;
+    let mut socket = TcpStream::connect(nodes.running[&follower].sql).unwrap();
+    socket.write_all(b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0").unwrap();
+    let (mut heard, mut byte) = (vec![], [0]);
+    while !heard.ends_with(b"Z\0\0\0\x05I") {
+        socket.read_exact(&mut byte).unwrap();
+        heard.extend(byte);
+    }
+    socket.write_all(b"X\0\0\0\x04").unwrap();
+    let mut last = vec![];
+    socket.read_to_end(&mut last).unwrap();
+    assert_eq!(String::from_utf8_lossy(&last), "");
 }
