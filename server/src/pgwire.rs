@@ -9,7 +9,7 @@
 //! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself.
 //!
 //! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
-//! there and back (`tunnel`, `sieve`). `moving` is what a session does about its lease.
+//! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session does about its lease.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
 //! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
@@ -40,8 +40,10 @@ mod simple;
 mod socket;
 mod startup;
 mod threads;
+mod trunk;
 mod tunnel;
 mod visit;
 
 pub(crate) use listener::{Listener, Shared, Welcome};
 pub use threads::NetworkThreads;
+pub(crate) use trunk::Trunks;

@@ -4,7 +4,7 @@ use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
 use crate::node::{Node, Ports};
-use crate::pgwire::{Listener, NetworkThreads, Shared};
+use crate::pgwire::{Listener, NetworkThreads, Shared, Trunks};
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::Gate;
@@ -72,6 +72,7 @@ impl Server {
             mock_secret: rand::random(),
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
+            trunks: Trunks::default(),
         });
         let running = Some(run_role(&shared.role).await?);
         let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });
@@ -176,7 +177,7 @@ struct Guests(Weak<Listener>);
 impl Host for Guests {
     fn client(&self, link: Link) {
         if let Some(listener) = self.0.upgrade() {
-            Listener::clone(&listener).take(link);
+            listener.take(link);
         }
     }
 

@@ -490,10 +490,10 @@ impl Connection {
     fn follow_keepalive(&mut self) {
         let (had, asked) =
             (tunnel::keepalive(self.origin.keepalive), self.session.settings().live().keepalive);
-        match self.socket.is_relayed {
+        match self.socket.tcp() {
             _ if had == asked => return,
-            true => tunnel::Aside::Keepalive(asked).put(&mut self.out),
-            false => Line::of(had).follow(self.socket.tcp(), asked),
+            Some(tcp) => Line::of(had).follow(tcp, asked),
+            None => tunnel::Aside::Keepalive(asked).put(&mut self.out),
         }
         self.origin.keepalive = tunnel::numbers(asked);
     }

@@ -1,12 +1,13 @@
 //! The TCP connection below the messages: how the operating system finds out that the client is gone, and whether it has.
 
+use super::socket::Socket;
 use libc::{
     IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_USER_TIMEOUT, c_int,
 };
 use sql::settings::Keepalive;
 use sql::shared::SessionHandle;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -86,14 +87,10 @@ fn get(socket: &TcpStream, option: c_int) -> io::Result<c_int> {
 pub(super) struct Watch(AbortHandle);
 
 impl Watch {
-    pub(super) fn begin(
-        socket: &TcpStream,
-        every: Duration,
-        session: Arc<SessionHandle>,
-    ) -> io::Result<Watch> {
-        let socket = socket.as_fd().try_clone_to_owned()?;
+    pub(super) fn begin(socket: &Socket, every: Duration, session: Arc<SessionHandle>) -> io::Result<Watch> {
+        let has_ended = socket.has_ended()?;
         let watch = tokio::spawn(async move {
-            while !is_closed(&socket) {
+            while !has_ended() {
                 tokio::time::sleep(every).await;
             }
             session.lose_client();
@@ -108,9 +105,12 @@ impl Drop for Watch {
     }
 }
 
-/// Whether the client has closed its end. What it sent before may still be there to be read.
-fn is_closed(socket: &OwnedFd) -> bool {
-    let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
-    // SAFETY: one `pollfd`, and no waiting.
-    unsafe { libc::poll(&raw mut asked, 1, 0) == 1 }
+/// See [`Socket::has_ended`].
+pub(super) fn has_ended(socket: &TcpStream) -> io::Result<impl Fn() -> bool + use<>> {
+    let socket = socket.as_fd().try_clone_to_owned()?;
+    Ok(move || {
+        let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
+        // SAFETY: one `pollfd`, and no waiting.
+        unsafe { libc::poll(&raw mut asked, 1, 0) == 1 }
+    })
 }

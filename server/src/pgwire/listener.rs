@@ -8,7 +8,8 @@ use super::login;
 use super::moving::leave;
 use super::socket::Socket;
 use super::startup::{self, Opened};
-use super::threads::NetworkThreads;
+use super::threads::{NetworkThreads, Seat};
+use super::trunk::{Stream, Trunk, Trunks};
 use super::tunnel::{Arrival, Origin, Want, numbers};
 use super::visit::Visitor;
 use crate::role::{Role, Serving};
@@ -39,6 +40,7 @@ pub(crate) struct Shared {
     pub(crate) welcome: RwLock<Arc<Welcome>>,
     /// Clients of this node whose sessions run on another one.
     pub(crate) relayed: AtomicUsize,
+    pub(crate) trunks: Trunks,
 }
 
 /// How clients are received. New connections take what is newest.
@@ -90,7 +92,7 @@ impl Listener {
                     tokio::spawn(async move {
                         let received =
                             listener.shared.while_unknown(&pass, listener.receive(socket, peer, &pass)).await;
-                        listener.seat(received, pass);
+                        listener.seat(&listener.threads.freest(), received, pass);
                     });
                 }
                 Err(error) => {
@@ -101,12 +103,29 @@ impl Listener {
         }
     }
 
-    /// Takes a client that another node hands on.
-    pub(crate) fn take(self, link: Link) {
+    /// Takes a link over which another node hands clients on. Their sessions run on its thread.
+    pub(crate) fn take(self: &Arc<Listener>, mut link: Link) {
+        // The thread must not keep itself alive.
+        let (listener, seat) = (Arc::downgrade(self), self.threads.freest());
+        seat.clone().spawn_trunk(async move {
+            let arrive = |stream| {
+                if let Some(listener) = listener.upgrade() {
+                    Listener::clone(&listener).take_relayed(stream, seat.clone());
+                }
+            };
+            let ended = match link.move_here() {
+                Ok(()) => Trunk::default().carry(link, arrive).await,
+                failed => failed,
+            };
+            tracing::debug!(?ended, "a link of a relaying node has ended");
+        });
+    }
+
+    fn take_relayed(self, stream: Stream, seat: Seat) {
         let (door, pass) = (self.threads.door().clone(), self.shared.gate.enter());
         door.spawn(async move {
-            let received = self.shared.while_unknown(&pass, self.receive_relayed(link, &pass)).await;
-            self.seat(received, pass);
+            let received = self.shared.while_unknown(&pass, self.receive_relayed(stream, &pass)).await;
+            self.seat(&seat, received, pass);
         });
     }
 
@@ -146,9 +165,8 @@ impl Listener {
         }
     }
 
-    async fn receive_relayed(&self, mut link: Link, pass: &Pass) -> io::Result<Option<Received>> {
-        link.move_here()?;
-        let arrival = Arrival::read(&mut link).await?;
+    async fn receive_relayed(&self, mut stream: Stream, pass: &Pass) -> io::Result<Option<Received>> {
+        let arrival = Arrival::read(&mut stream).await?;
         // The others hear of a lease before its upper half is made.
         let mut serving = self.shared.role.serving();
         drop(
@@ -158,7 +176,7 @@ impl Listener {
             )
             .await,
         );
-        let mut socket = Socket::relayed(link);
+        let mut socket = Socket::relayed(stream);
         let Some(leading) = self.shared.role.leading().filter(|leading| !leading.is_leaving()) else {
             return leave(&mut socket).await.map(|()| None);
         };
@@ -167,14 +185,14 @@ impl Listener {
     }
 
     /// Gives a client to a thread of the network.
-    fn seat(self, received: io::Result<Option<Received>>, pass: Pass) {
+    fn seat(&self, seat: &Seat, received: io::Result<Option<Received>>, pass: Pass) {
         let received = match received {
             Ok(Some(received)) => received,
             Ok(None) => return,
             Err(error) => return tracing::debug!(%error, "no login"),
         };
-        let Listener { shared, threads, elsewhere } = self;
-        threads.spawn(async move {
+        let (shared, elsewhere) = (self.shared.clone(), self.elsewhere.clone());
+        seat.spawn(async move {
             if let Err(error) = serve(received, &shared, &pass, elsewhere).await {
                 tracing::debug!(%error, "connection lost");
             }

@@ -39,7 +39,7 @@ impl Connection {
     /// ReadyForQuery stands in the output, or has been sent by another node.
     pub(super) fn rest(&mut self) {
         self.rest.is_resting = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
-        if !self.socket.is_relayed || !self.rest.is_resting {
+        if !self.socket.is_relayed() || !self.rest.is_resting {
             return;
         }
         let version = self.session.image_version();
@@ -61,14 +61,14 @@ impl Connection {
         let Some(image) = self.session.image().as_ref().and_then(image_json) else {
             return last_word(&mut self.socket, &mut self.out).await.map(|()| None);
         };
-        match self.socket.is_relayed {
+        match self.socket.is_relayed() {
             true => leave(&mut self.socket).await.map(|()| None),
             false => Ok(Some(Want::Resume(image))),
         }
     }
 }
 
-/// Tells a relay to look for the next leader. It closes first: a reset for what it has sent meanwhile could overtake this.
+/// Tells a relay to look for the next leader, and waits until it has heard that: this node may be about to end.
 pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
     let mut out = vec![];
     Aside::Leave.put(&mut out);

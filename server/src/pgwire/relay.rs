@@ -7,9 +7,9 @@
 use super::input::Input;
 use super::line::Line;
 use super::sieve::{Sieve, Sifted};
+use super::trunk::Stream;
 use super::tunnel::{Arrival, Aside, Want, keepalive, numbers};
 use super::visit::Visitor;
-use cluster::net::Link;
 use cluster::net::Pass;
 use std::io;
 use std::pin::Pin;
@@ -46,7 +46,7 @@ pub(super) enum Parting {
 /// See the module.
 pub(super) struct Relay<'v> {
     visitor: &'v mut Visitor,
-    link: Link,
+    stream: Stream,
     pass: &'v Pass,
     buffer: Box<[u8]>,
     up: Up,
@@ -74,16 +74,16 @@ struct Known {
     rest: Option<u64>,
     cannot_move: bool,
     leaves: bool,
-    /// The last message for the client was an error: with nothing behind it, a fatal one.
+    /// The client has been told that its session is over.
     has_failed: bool,
 }
 
 impl<'v> Relay<'v> {
-    /// The link has taken the arrival.
-    pub(super) fn new(visitor: &'v mut Visitor, link: Link, pass: &'v Pass) -> Relay<'v> {
+    /// The stream has taken the arrival.
+    pub(super) fn new(visitor: &'v mut Visitor, stream: Stream, pass: &'v Pass) -> Relay<'v> {
         let up = Up { bytes: visitor.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
         let (buffer, session) = (vec![0; READ_BYTES].into(), Known { rest: Some(0), ..Known::default() });
-        Relay { visitor, link, pass, buffer, up, sieve: Sieve::default(), down: vec![], told: 0, session }
+        Relay { visitor, stream, pass, buffer, up, sieve: Sieve::default(), down: vec![], told: 0, session }
     }
 
     /// Whether the client waits for nothing.
@@ -116,7 +116,7 @@ impl<'v> Relay<'v> {
             return Poll::Ready(Err(Stop::LeaderGone));
         }
         let mut read = ReadBuf::new(&mut self.buffer);
-        ready!(Pin::new(&mut self.link).poll_read(cx, &mut read)).map_err(|_| Stop::LeaderGone)?;
+        ready!(Pin::new(&mut self.stream).poll_read(cx, &mut read)).map_err(|_| Stop::LeaderGone)?;
         if read.filled().is_empty() {
             return Poll::Ready(Err(Stop::LeaderGone));
         }
@@ -143,7 +143,7 @@ impl<'v> Relay<'v> {
             return Poll::Pending;
         }
         // That the leader takes nothing any more shows when it is read; it may have said why.
-        let Ok(()) = ready!(poll_write_all(&mut self.link, cx, &up.bytes, &mut up.sent)) else {
+        let Ok(()) = ready!(poll_write_all(&mut self.stream, cx, &up.bytes, &mut up.sent)) else {
             return Poll::Pending;
         };
         if up.client_has_closed {
@@ -154,11 +154,9 @@ impl<'v> Relay<'v> {
         ready!(Pin::new(&mut self.visitor.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
         up.bytes.extend_from_slice(read.filled());
         if read.filled().is_empty() {
-            // It may still wait for answers. Should the leader not take this in now, TCP's own end tells it.
+            // It may still wait for answers.
             up.client_has_closed = true;
-            if Pin::new(&mut self.link).poll_shutdown(cx).is_pending() {
-                return Poll::Ready(Err(Stop::ClientGone));
-            }
+            self.stream.end();
         }
         Poll::Ready(Ok(()))
     }
@@ -200,7 +198,8 @@ impl Known {
         self.has_spoken = true;
         let Arrival { origin, want } = &mut visitor.arrival;
         match sifted {
-            Sifted::Message(kind) => (self.rest, self.has_failed) = (None, kind == b'E'),
+            Sifted::Message => self.rest = None,
+            Sifted::Fatal => (self.rest, self.has_failed) = (None, true),
             Sifted::Aside(Aside::Image(image)) => {
                 pass.is_known();
                 self.cannot_move = image.is_none();
@@ -209,7 +208,9 @@ impl Known {
             Sifted::Aside(Aside::Rest(answered)) => self.rest = Some(answered),
             Sifted::Aside(Aside::Leave) => self.leaves = true,
             Sifted::Aside(Aside::Keepalive(asked)) => {
-                Line::of(keepalive(origin.keepalive)).follow(visitor.socket.tcp(), asked);
+                if let Some(tcp) = visitor.socket.tcp() {
+                    Line::of(keepalive(origin.keepalive)).follow(tcp, asked);
+                }
                 origin.keepalive = numbers(asked);
             }
         }

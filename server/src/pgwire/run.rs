@@ -98,7 +98,7 @@ pub(super) async fn drive(
     };
     let (columns, formats) = (portal.columns.clone(), portal.formats.clone());
     let columns = columns.as_deref().unwrap_or(&[]);
-    let watch = |every| Watch::begin(socket.tcp(), every, session.handle().clone());
+    let watch = |every| Watch::begin(socket, every, session.handle().clone());
     let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
     let mut left = max_rows;
     loop {

@@ -5,18 +5,22 @@ use super::tunnel::{Aside, LONGEST};
 use std::io;
 
 const HEADER: usize = 5;
+/// How the body of an error begins that ends the session.
+const FATAL: &[u8] = b"SFATAL";
 
 /// What has gone through.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Sifted {
     /// The beginning of a message for the client.
-    Message(u8),
+    Message,
+    /// The same, of an error that ends the session.
+    Fatal,
     Aside(Aside),
 }
 
 #[derive(Default)]
 pub(super) struct Sieve {
-    /// Part of a header, or of one of the leader's own messages.
+    /// Part of a header, of an error's first field, or of one of the leader's own messages.
     held: Vec<u8>,
     /// Bytes that are left of a message for the client.
     passing: usize,
@@ -46,9 +50,13 @@ impl Sieve {
             let [kind, a, b, c, d, ..] = self.held[..] else { return Err(malformed()) };
             let body = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(malformed)?;
             if !Aside::is_kind(kind) {
+                let looked_at = if kind == b'E' { body.min(FATAL.len()) } else { 0 };
+                if !self.hold(&mut bytes, HEADER + looked_at) {
+                    return Ok(());
+                }
+                seen(if self.held[HEADER..] == *FATAL { Sifted::Fatal } else { Sifted::Message });
                 out.append(&mut self.held);
-                self.passing = body;
-                seen(Sifted::Message(kind));
+                self.passing = body - looked_at;
             } else if body > LONGEST {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
@@ -84,14 +92,14 @@ mod tests {
             ]
         };
         // A row that holds what looks like one of the leader's messages.
-        let for_client = b"D\0\0\0\x09\x03\0\0\0\x041\0\0\0\x04";
+        let for_client = b"D\0\0\0\x09\x03\0\0\0\x04E\0\0\0\x0cSERROR\0\0E\0\0\0\x0cSFATAL\0\x001\0\0\0\x04";
         let mut bytes = for_client.to_vec();
         asides().iter().for_each(|aside| aside.put(&mut bytes));
         for size in 1..=bytes.len() {
             let (mut sieve, mut out, mut seen) = (Sieve::default(), vec![], vec![]);
             bytes.chunks(size).for_each(|chunk| sieve.sift(chunk, &mut out, |one| seen.push(one)).unwrap());
             assert_eq!(out, for_client);
-            let messages = [Sifted::Message(b'D'), Sifted::Message(b'1')].into_iter();
+            let messages = [Sifted::Message, Sifted::Message, Sifted::Fatal, Sifted::Message].into_iter();
             assert_eq!(seen, messages.chain(asides().map(Sifted::Aside)).collect::<Vec<_>>());
         }
         assert!(Sieve::default().sift(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());

@@ -1,5 +1,7 @@
-//! What a session reads from and writes to: a client's connection, encrypted or not, or another node's that stands for it.
+//! What a session reads from and writes to: a client's connection, encrypted or not, or another node's stream that stands for it.
 
+use super::line;
+use super::trunk::Stream;
 use cluster::Lease;
 use cluster::net::Link;
 use std::io;
@@ -11,74 +13,101 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 pub(super) struct Socket {
-    link: Link,
-    /// The other end is a relay, which takes messages of its own (`tunnel`).
-    pub(super) is_relayed: bool,
+    way: Way,
     /// While a session writes here: nothing of it leaves unless this is valid.
     pub(super) lease: Option<Arc<Lease>>,
 }
 
+enum Way {
+    Direct(Link),
+    Relayed(Stream),
+}
+
 impl Socket {
     pub(super) fn plain(socket: TcpStream) -> Socket {
-        Socket { link: Link::Plain(socket), is_relayed: false, lease: None }
+        Socket { way: Way::Direct(Link::Plain(socket)), lease: None }
     }
 
-    pub(super) fn relayed(link: Link) -> Socket {
-        Socket { link, is_relayed: true, lease: None }
+    pub(super) fn relayed(stream: Stream) -> Socket {
+        Socket { way: Way::Relayed(stream), lease: None }
     }
 
     /// The handshake of TLS, unless that has been.
     pub(super) async fn encrypted(self, acceptor: &TlsAcceptor) -> io::Result<Socket> {
-        match self.link {
-            Link::Plain(plain) => {
-                Ok(Socket { link: Link::Tls(Box::new(acceptor.accept(plain).await?.into())), ..self })
-            }
-            Link::Tls(_) => Ok(self),
-        }
+        let Way::Direct(Link::Plain(plain)) = self.way else { return Ok(self) };
+        Ok(Socket { way: Way::Direct(Link::Tls(Box::new(acceptor.accept(plain).await?.into()))), ..self })
+    }
+
+    /// The other end is a relay, which takes messages of its own (`tunnel`).
+    pub(super) fn is_relayed(&self) -> bool {
+        matches!(self.way, Way::Relayed(_))
     }
 
     pub(super) fn is_tls(&self) -> bool {
-        matches!(self.link, Link::Tls(_))
+        matches!(self.way, Way::Direct(Link::Tls(_)))
     }
 
     /// The protocol that the client has named in the handshake.
     pub(super) fn alpn(&self) -> Option<&[u8]> {
-        match &self.link {
-            Link::Plain(_) => None,
-            Link::Tls(stream) => stream.get_ref().1.alpn_protocol(),
+        match &self.way {
+            Way::Direct(Link::Tls(stream)) => stream.get_ref().1.alpn_protocol(),
+            _ => None,
         }
     }
 
-    pub(super) fn tcp(&self) -> &TcpStream {
-        self.link.tcp()
+    /// The client's connection, if this node has it.
+    pub(super) fn tcp(&self) -> Option<&TcpStream> {
+        match &self.way {
+            Way::Direct(link) => Some(link.tcp()),
+            Way::Relayed(_) => None,
+        }
+    }
+
+    /// Tells, whenever it is called, whether the client has closed its end. What it sent before may still be there to be read.
+    pub(super) fn has_ended(&self) -> io::Result<Box<dyn Fn() -> bool + Send>> {
+        Ok(match &self.way {
+            Way::Direct(link) => Box::new(line::has_ended(link.tcp())?),
+            Way::Relayed(stream) => Box::new(stream.has_ended()),
+        })
     }
 
     /// From now on the thread that this is called on watches the socket.
     pub(super) fn move_here(&mut self) -> io::Result<()> {
-        self.link.move_here()
+        match &mut self.way {
+            Way::Direct(link) => link.move_here(),
+            Way::Relayed(_) => Ok(()),
+        }
     }
 }
 
 impl AsyncRead for Socket {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.link).poll_read(cx, buf)
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().way {
+            Way::Direct(link) => Pin::new(link).poll_read(cx, buf),
+            Way::Relayed(stream) => Pin::new(stream).poll_read(cx, buf),
+        }
     }
 }
 
 impl AsyncWrite for Socket {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.link).poll_write(cx, buf)
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        match &mut self.get_mut().way {
+            Way::Direct(link) => Pin::new(link).poll_write(cx, buf),
+            Way::Relayed(stream) => Pin::new(stream).poll_write(cx, buf),
+        }
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.link).poll_flush(cx)
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().way {
+            Way::Direct(link) => Pin::new(link).poll_flush(cx),
+            Way::Relayed(stream) => Pin::new(stream).poll_flush(cx),
+        }
     }
 
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.link).poll_shutdown(cx)
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().way {
+            Way::Direct(link) => Pin::new(link).poll_shutdown(cx),
+            Way::Relayed(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
     }
 }

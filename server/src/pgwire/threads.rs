@@ -22,10 +22,17 @@ pub struct NetworkThreads {
 }
 
 struct Thread {
-    runtime: Handle,
-    connections: Arc<AtomicUsize>,
+    seat: Seat,
     /// The thread ends when this goes.
     _stop: oneshot::Sender<()>,
+}
+
+/// Where connections are run: one of the threads.
+#[derive(Clone)]
+pub(super) struct Seat {
+    runtime: Handle,
+    connections: Arc<AtomicUsize>,
+    trunks: Arc<AtomicUsize>,
 }
 
 impl NetworkThreads {
@@ -47,17 +54,32 @@ impl NetworkThreads {
 
     /// How many connections the threads have.
     pub(crate) fn connections(&self) -> usize {
-        self.connections.iter().map(|thread| thread.connections.load(Relaxed)).sum()
+        self.connections.iter().map(|thread| thread.seat.connections.load(Relaxed)).sum()
     }
 
-    /// Runs a connection on the thread that has the fewest.
+    /// The thread that has the least to do.
+    pub(super) fn freest(&self) -> Seat {
+        let seats = self.connections.iter().map(|thread| &thread.seat);
+        let least = seats.min_by_key(|seat| seat.connections.load(Relaxed) + seat.trunks.load(Relaxed));
+        least.expect("there is a thread for each core").clone()
+    }
+}
+
+impl Seat {
     pub(super) fn spawn(&self, connection: impl Future<Output = ()> + Send + 'static) {
-        let least = self.connections.iter().min_by_key(|thread| thread.connections.load(Relaxed));
-        let thread = least.expect("there is a thread for each core");
-        thread.connections.fetch_add(1, Relaxed);
-        let place = Place(thread.connections.clone());
-        thread.runtime.spawn(async move {
-            connection.await;
+        self.spawn_counted(&self.connections, connection);
+    }
+
+    /// A trunk is no connection that a node waits for when it ends.
+    pub(super) fn spawn_trunk(&self, trunk: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_counted(&self.trunks, trunk);
+    }
+
+    fn spawn_counted(&self, count: &Arc<AtomicUsize>, task: impl Future<Output = ()> + Send + 'static) {
+        count.fetch_add(1, Relaxed);
+        let place = Place(count.clone());
+        self.runtime.spawn(async move {
+            task.await;
             drop(place);
         });
     }
@@ -81,11 +103,12 @@ impl Thread {
             // It is never sent, only dropped.
             let _ = runtime.block_on(stopped);
         })?;
-        Ok(Thread { runtime: handle, connections: Arc::default(), _stop: stop })
+        let seat = Seat { runtime: handle, connections: Arc::default(), trunks: Arc::default() };
+        Ok(Thread { seat, _stop: stop })
     }
 }
 
-/// A connection, as its thread counts them.
+/// A connection or a trunk, as its thread counts them.
 struct Place(Arc<AtomicUsize>);
 
 impl Drop for Place {

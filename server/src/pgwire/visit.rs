@@ -100,19 +100,22 @@ impl Visitor {
         pass: &Pass,
     ) -> Option<Parting> {
         let mut replaced = pin!(replaced(shared, term));
-        let mut link = tokio::select! {
-            link = shared.role.node.net.as_ref()?.client_link(leader) => link.ok()?,
+        let mut stream = tokio::select! {
+            stream = shared.trunks.open(shared.role.node.net.as_ref()?, leader, term) => stream?,
             () = &mut replaced => return None,
         };
-        self.arrival.write(&mut link).await.ok()?;
+        tokio::select! {
+            written = self.arrival.write(&mut stream) => written.ok()?,
+            () = &mut replaced => return None,
+        }
         if matches!(self.arrival.want, Want::Cancel { .. }) {
             // The client takes the end of its connection for the answer.
-            drop(tokio::time::timeout(LAST_WORD, link.read_u8()).await);
+            drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
             return Some(Parting::Over);
         }
         let _counted = Counted::new(shared);
         let (mut relay, mut closes, mut is_closing) =
-            (Relay::new(self, link, pass), pin!(shared.role.closes()), false);
+            (Relay::new(self, stream, pass), pin!(shared.role.closes()), false);
         let stop = poll_fn(|cx| {
             is_closing = is_closing || closes.as_mut().poll(cx).is_ready();
             match relay.poll(cx, is_closing) {

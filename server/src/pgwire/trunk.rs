@@ -1,0 +1,104 @@
+//! One link between a relaying node and the leader, for many clients: what they send at about the same time travels in one
+//! packet, and so do the answers (docs/decisions/009-one-link-for-many-clients.md).
+//!
+//! Each client has a `stream`, which reads and writes like a socket, and a window of its own, so that one that reads nothing
+//! holds up nobody else. `state` is what the streams of a trunk share, `frame` the bytes on the link, and `pool` finds a trunk
+//! for a new client. One task a trunk carries the bytes ([`Trunk::carry`]). It is woken behind the streams that have work, and
+//! runs on their thread.
+
+mod frame;
+mod pool;
+mod state;
+mod stream;
+#[cfg(test)]
+mod tests;
+
+use bytes::{Buf, BytesMut};
+use frame::Frame;
+use parking_lot::Mutex;
+pub(crate) use pool::Trunks;
+use state::{State, StreamId};
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+pub(super) use stream::Stream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+/// Room that is read into at once.
+const READ_BYTES: usize = 64 << 10;
+
+/// One end of a link.
+#[derive(Clone, Default)]
+pub(super) struct Trunk(Arc<Mutex<State>>);
+
+impl Trunk {
+    /// A new stream, unless the trunk is full or closed. Only the end that has dialed opens them.
+    fn open(&self) -> Option<Stream> {
+        let id = self.0.lock().open()?;
+        Some(Stream::new(self.clone(), id))
+    }
+
+    /// Carries the bytes of all streams until the link ends, and ends the streams then, also when this is dropped. `arrive`
+    /// gets those that the other end opens.
+    pub(super) async fn carry(
+        self,
+        link: impl AsyncRead + AsyncWrite,
+        arrive: impl FnMut(Stream),
+    ) -> io::Result<()> {
+        let _closes = Closes(&self);
+        let (from, to) = tokio::io::split(link);
+        let send = async {
+            // What the other end said before it went is still to be read, and reading then finds the end.
+            drop(self.send(to).await);
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            ended = send => ended,
+            ended = self.receive(from, arrive) => ended,
+        }
+    }
+
+    async fn send(&self, mut link: impl AsyncWrite + Unpin) -> io::Result<()> {
+        let mut frames = vec![];
+        loop {
+            poll_fn(|cx| self.0.lock().poll_frames(cx, &mut frames)).await;
+            link.write_all(&frames).await?;
+            link.flush().await?;
+        }
+    }
+
+    async fn receive(
+        &self,
+        mut link: impl AsyncRead + Unpin,
+        mut arrive: impl FnMut(Stream),
+    ) -> io::Result<()> {
+        let mut bytes = BytesMut::with_capacity(2 * READ_BYTES);
+        while link.read_buf(&mut bytes).await? > 0 {
+            for id in self.take_in(&mut bytes)? {
+                arrive(Stream::new(self.clone(), id));
+            }
+            bytes.reserve(READ_BYTES);
+        }
+        Ok(())
+    }
+
+    /// Takes the whole frames; answers the streams that they have opened.
+    fn take_in(&self, bytes: &mut BytesMut) -> io::Result<Vec<StreamId>> {
+        let (mut state, mut rest, mut opened) = (self.0.lock(), &bytes[..], vec![]);
+        while let Some((id, frame)) = Frame::take(&mut rest)? {
+            opened.extend((frame == Frame::Open).then_some(id));
+            state.hear(id, frame)?;
+        }
+        bytes.advance(bytes.len() - rest.len());
+        Ok(opened)
+    }
+}
+
+struct Closes<'t>(&'t Trunk);
+
+impl Drop for Closes<'_> {
+    fn drop(&mut self) {
+        self.0.0.lock().close();
+    }
+}

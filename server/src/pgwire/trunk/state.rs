@@ -1,0 +1,201 @@
+//! What the streams of a trunk and the task that carries them share: buffers, windows and who waits for what.
+
+use super::frame::{Frame, LONGEST, malformed};
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
+use std::io;
+use std::task::{Context, Poll, Waker};
+use tokio::io::ReadBuf;
+
+/// Bytes of one stream that may be on their way and unread: 500 MB/s at a round trip of a millisecond, and all that a large
+/// result can put in front of the others' answers.
+pub(super) const WINDOW: usize = 512 << 10;
+/// The sessions of a trunk share one of the leader's threads; more clients get another trunk.
+pub(super) const MOST_STREAMS: usize = 64;
+/// A buffer that grew beyond this is given back once it is empty.
+const KEEP_ROOM: usize = 2 * LONGEST;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct StreamId(pub(super) u64);
+
+#[derive(Default)]
+pub(super) struct State {
+    lanes: FxHashMap<StreamId, Lane>,
+    last: StreamId,
+    /// For the link.
+    frames: Vec<u8>,
+    carrier: Option<Waker>,
+    is_closed: bool,
+}
+
+/// One stream.
+#[derive(Default)]
+struct Lane {
+    unread: VecDeque<u8>,
+    /// Bytes that were read, of which the other end has not been told.
+    untold: usize,
+    /// Bytes that were written, of which it has not said that they are read.
+    under_way: usize,
+    other: Other,
+    reader: Option<Waker>,
+    writer: Option<Waker>,
+}
+
+/// What a stream's other end still does.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Other {
+    #[default]
+    ReadsAndWrites,
+    Reads,
+    Nothing,
+}
+
+fn wake(waiting: &mut Option<Waker>) {
+    if let Some(waker) = waiting.take() {
+        waker.wake();
+    }
+}
+
+fn wait<T>(waiting: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
+    if !waiting.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
+        *waiting = Some(cx.waker().clone());
+    }
+    Poll::Pending
+}
+
+impl State {
+    pub(super) fn open(&mut self) -> Option<StreamId> {
+        if self.is_closed || self.lanes.len() >= MOST_STREAMS {
+            return None;
+        }
+        self.last.0 += 1;
+        self.lanes.insert(self.last, Lane::default());
+        self.say(self.last, Frame::Open);
+        Some(self.last)
+    }
+
+    pub(super) fn say(&mut self, id: StreamId, frame: Frame<'_>) {
+        if !self.is_closed {
+            frame.put(id, &mut self.frames);
+            wake(&mut self.carrier);
+        }
+    }
+
+    /// Exchanges the frames that have been sent for those that are to be.
+    pub(super) fn poll_frames(&mut self, cx: &Context<'_>, frames: &mut Vec<u8>) -> Poll<()> {
+        frames.clear();
+        if self.frames.is_empty() {
+            frames.shrink_to(KEEP_ROOM);
+            self.frames.shrink_to(KEEP_ROOM);
+            return wait(&mut self.carrier, cx);
+        }
+        std::mem::swap(frames, &mut self.frames);
+        Poll::Ready(())
+    }
+
+    pub(super) fn hear(&mut self, id: StreamId, frame: Frame<'_>) -> io::Result<()> {
+        match (self.lanes.get_mut(&id), frame) {
+            (Some(lane), _) => return lane.hear(frame),
+            (None, Frame::Open) => drop(self.lanes.insert(id, Lane::default())),
+            // This end has dropped the stream, and the other one did not know yet.
+            (None, _) => {}
+        }
+        Ok(())
+    }
+
+    /// Reads nothing at the stream's end.
+    pub(super) fn poll_read(&mut self, cx: &Context<'_>, id: StreamId, into: &mut ReadBuf<'_>) -> Poll<()> {
+        let lane = self.lane(id);
+        if lane.unread.is_empty() && lane.other == Other::ReadsAndWrites {
+            lane.unread.shrink_to(KEEP_ROOM);
+            return wait(&mut lane.reader, cx);
+        }
+        let first = lane.unread.as_slices().0;
+        let read = first.len().min(into.remaining());
+        into.put_slice(&first[..read]);
+        lane.unread.drain(..read);
+        lane.untold += read;
+        if lane.untold >= WINDOW / 4 {
+            let untold = std::mem::take(&mut lane.untold);
+            self.say(id, Frame::Read(untold));
+        }
+        Poll::Ready(())
+    }
+
+    pub(super) fn poll_write(
+        &mut self,
+        cx: &Context<'_>,
+        id: StreamId,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let lane = self.lane(id);
+        if lane.other == Other::Nothing {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        if lane.under_way == WINDOW {
+            return wait(&mut lane.writer, cx);
+        }
+        let written = bytes.len().min(WINDOW - lane.under_way).min(LONGEST);
+        lane.under_way += written;
+        self.say(id, Frame::Data(&bytes[..written]));
+        Poll::Ready(Ok(written))
+    }
+
+    /// Whether the other end writes no more. What it wrote before may still be there to be read.
+    pub(super) fn has_ended(&self, id: StreamId) -> bool {
+        self.lanes.get(&id).is_none_or(|lane| lane.other != Other::ReadsAndWrites)
+    }
+
+    pub(super) fn forget(&mut self, id: StreamId) {
+        if self.lanes.remove(&id).is_some_and(|lane| lane.other != Other::Nothing) {
+            self.say(id, Frame::Gone);
+        }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// Answers whether it is closed now.
+    pub(super) fn close_if_unused(&mut self) -> bool {
+        if self.lanes.is_empty() && self.frames.is_empty() {
+            self.close();
+        }
+        self.is_closed
+    }
+
+    pub(super) fn close(&mut self) {
+        self.is_closed = true;
+        self.frames = vec![];
+        self.lanes.values_mut().for_each(|lane| lane.end(Other::Nothing));
+    }
+
+    fn lane(&mut self, id: StreamId) -> &mut Lane {
+        self.lanes.get_mut(&id).expect("a stream has its lane until it is dropped")
+    }
+}
+
+impl Lane {
+    fn hear(&mut self, frame: Frame<'_>) -> io::Result<()> {
+        match frame {
+            Frame::Data(data) if self.unread.len() + self.untold + data.len() <= WINDOW => {
+                self.unread.extend(data);
+                wake(&mut self.reader);
+            }
+            Frame::Read(bytes) if bytes <= self.under_way => {
+                self.under_way -= bytes;
+                wake(&mut self.writer);
+            }
+            Frame::End => self.end(Other::Reads),
+            Frame::Gone => self.end(Other::Nothing),
+            Frame::Open | Frame::Data(_) | Frame::Read(_) => return Err(malformed()),
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, other: Other) {
+        self.other = other;
+        wake(&mut self.reader);
+        wake(&mut self.writer);
+    }
+}

@@ -1,0 +1,60 @@
+//! One client's way through a trunk. It can be used on any thread.
+
+use super::Trunk;
+use super::frame::Frame;
+use super::state::StreamId;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// As with a socket, what was written before the drop still arrives.
+pub(in crate::pgwire) struct Stream {
+    trunk: Trunk,
+    id: StreamId,
+}
+
+impl Stream {
+    pub(super) fn new(trunk: Trunk, id: StreamId) -> Stream {
+        Stream { trunk, id }
+    }
+
+    /// Tells, whenever it is called, whether the other end has stopped writing.
+    pub(in crate::pgwire) fn has_ended(&self) -> impl Fn() -> bool + Send + use<> {
+        let (trunk, id) = (self.trunk.clone(), self.id);
+        move || trunk.0.lock().has_ended(id)
+    }
+
+    /// The other end reads to the end of the stream, and may go on writing.
+    pub(in crate::pgwire) fn end(&mut self) {
+        self.trunk.0.lock().say(self.id, Frame::End);
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.trunk.0.lock().forget(self.id);
+    }
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.trunk.0.lock().poll_read(cx, self.id, buf).map(Ok)
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        self.trunk.0.lock().poll_write(cx, self.id, buf)
+    }
+
+    /// What is written goes out unasked.
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.end();
+        Poll::Ready(Ok(()))
+    }
+}

@@ -1,0 +1,140 @@
+use super::frame::{Frame, LONGEST};
+use super::state::{MOST_STREAMS, StreamId, WINDOW};
+use super::{Stream, Trunk};
+use futures::FutureExt;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::io::ErrorKind;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::task::JoinHandle;
+
+struct Ends {
+    near: Trunk,
+    arrived: UnboundedReceiver<Stream>,
+    far_carrier: JoinHandle<std::io::Result<()>>,
+}
+
+impl Ends {
+    /// The link holds so many bytes at once.
+    fn over(room: usize) -> Ends {
+        let ((one, other), near, (tell, arrived)) = (duplex(room), Trunk::default(), unbounded_channel());
+        tokio::spawn(near.clone().carry(one, drop));
+        let far_carrier = tokio::spawn(Trunk::default().carry(other, move |stream| drop(tell.send(stream))));
+        Ends { near, arrived, far_carrier }
+    }
+
+    async fn pair(&mut self) -> (Stream, Stream) {
+        (self.near.open().unwrap(), self.arrived.recv().await.unwrap())
+    }
+}
+
+async fn rest_of(stream: &mut Stream) -> Vec<u8> {
+    let mut bytes = vec![];
+    stream.read_to_end(&mut bytes).await.unwrap();
+    bytes
+}
+
+#[test]
+fn frames_are_as_the_table_says() {
+    let bytes = b"\0\0\0\0\0\0\0\x07\x01\0\0\0\x02hi\0\0\0\0\0\0\x01\0\x02\0\x02\0\0";
+    let (mut rest, mut again) = (&bytes[..], vec![]);
+    for expected in [(StreamId(7), Frame::Data(b"hi")), (StreamId(256), Frame::Read(128 << 10))] {
+        assert_eq!(Frame::take(&mut rest).unwrap(), Some(expected));
+        expected.1.put(expected.0, &mut again);
+    }
+    assert_eq!(again, bytes);
+    assert_eq!(Frame::take(&mut &bytes[..14]).unwrap(), None);
+    assert!(Frame::take(&mut &b"\0\0\0\0\0\0\0\x07\x01\0\0\x80\x01"[..]).is_err(), "refused from its length");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_stream_gets_its_own_bytes_in_order_however_the_link_cuts_them() {
+    for (seed, room, most) in [(1, 5, 3000), (2, 1000, 2 * WINDOW), (3, 1 << 20, 3 * WINDOW)] {
+        let (mut ends, mut random, mut echoes) = (Ends::over(room), StdRng::seed_from_u64(seed), vec![]);
+        for _ in 0..6 {
+            let (near, far) = ends.pair().await;
+            let mut bytes = vec![0; random.random_range(0..most)];
+            random.fill(&mut bytes[..]);
+            let piece = random.random_range(1..3 * LONGEST);
+            tokio::spawn(async move {
+                let (mut from, mut to) = tokio::io::split(far);
+                tokio::io::copy(&mut from, &mut to).await.unwrap();
+            });
+            echoes.push(tokio::spawn(async move {
+                let ((mut from, mut to), mut echo) = (tokio::io::split(near), vec![]);
+                let write = async {
+                    for piece in bytes.chunks(piece) {
+                        to.write_all(piece).await?;
+                    }
+                    to.shutdown().await
+                };
+                tokio::try_join!(write, from.read_to_end(&mut echo)).unwrap();
+                assert!(echo == bytes, "seed {seed}");
+            }));
+        }
+        futures::future::try_join_all(echoes).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_stream_that_nobody_reads_holds_a_window_and_holds_up_no_other() {
+    let mut ends = Ends::over(4096);
+    let ((mut stuck, unread), (mut near, mut far)) = (ends.pair().await, ends.pair().await);
+    stuck.write_all(&vec![1; WINDOW]).await.unwrap();
+    near.write_u8(2).await.unwrap();
+    assert_eq!(far.read_u8().await.unwrap(), 2);
+    assert!(stuck.write_u8(1).now_or_never().is_none());
+    drop(unread);
+    assert_eq!(stuck.write_u8(1).await.unwrap_err().kind(), ErrorKind::BrokenPipe);
+}
+
+#[tokio::test]
+async fn an_end_comes_behind_the_bytes_and_shows_before_they_are_read() {
+    let mut ends = Ends::over(4096);
+    let ((mut near, mut far), (mut later, mut later_far)) = (ends.pair().await, ends.pair().await);
+    let has_ended = far.has_ended();
+    near.write_all(b"question").await.unwrap();
+    assert!(!has_ended());
+    near.end();
+    later.write_u8(0).await.unwrap();
+    later_far.read_u8().await.unwrap();
+    assert!(has_ended());
+    assert_eq!(rest_of(&mut far).await, b"question");
+    far.write_all(b"answer").await.unwrap();
+    drop(far);
+    assert_eq!(rest_of(&mut near).await, b"answer");
+}
+
+#[tokio::test]
+async fn streams_end_with_their_link_and_keep_what_has_come() {
+    let mut ends = Ends::over(4096);
+    let (mut near, mut far) = ends.pair().await;
+    far.write_all(b"last words").await.unwrap();
+    assert_eq!(near.read_u8().await.unwrap(), b'l');
+    ends.far_carrier.abort();
+    assert_eq!(rest_of(&mut far).await, b"");
+    assert_eq!(rest_of(&mut near).await, b"ast words");
+    assert_eq!(near.write_u8(1).await.unwrap_err().kind(), ErrorKind::BrokenPipe);
+    assert!(ends.near.open().is_none());
+}
+
+#[tokio::test]
+async fn a_full_trunk_opens_again_when_a_stream_has_gone() {
+    let trunk = Trunk::default();
+    let mut streams: Vec<_> = std::iter::from_fn(|| trunk.open()).collect();
+    assert_eq!(streams.len(), MOST_STREAMS);
+    assert!(!trunk.0.lock().close_if_unused());
+    streams.pop();
+    assert!(trunk.open().is_some());
+}
+
+#[tokio::test]
+async fn more_than_a_window_ends_the_link() {
+    let ((mut link, other), mut frames, mut kept) = (duplex(2 * WINDOW), vec![], vec![]);
+    Frame::Open.put(StreamId(1), &mut frames);
+    (0..=WINDOW / LONGEST).for_each(|_| Frame::Data(&[0; LONGEST]).put(StreamId(1), &mut frames));
+    link.write_all(&frames).await.unwrap();
+    let ended = Trunk::default().carry(other, |stream| kept.push(stream)).await;
+    assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);
+}
