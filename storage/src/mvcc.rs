@@ -6,6 +6,7 @@
 //! Kinds 3 (delete marker) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length
 //! u32 (little-endian) · bytes`, a list that `txn/src/departures.rs` defines.
 
+use crate::engine::Span;
 use crate::{Error, Result, Ts};
 
 /// Bytes of the version suffix of a key.
@@ -41,6 +42,14 @@ pub fn split(key: &[u8]) -> Result<(&[u8], Ts)> {
     let (user, suffix) = key.split_at(at);
     let suffix: [u8; SUFFIX] = suffix.try_into().expect("split at the suffix length");
     Ok((user, Ts(!u64::from_be_bytes(suffix))))
+}
+
+/// The engine keys of a version and of all older ones of its user key.
+pub fn this_and_older(key: &[u8]) -> Result<Span> {
+    let mut hi = split(key)?.0.to_vec();
+    push_suffix(&mut hi, Ts::ZERO);
+    hi.push(0);
+    Ok(Span { lo: key.to_vec(), hi })
 }
 
 /// Appends the value of a version.

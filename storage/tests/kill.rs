@@ -49,7 +49,7 @@ fn expected(i: u64) -> [Contents; 2] {
                 Op::Delete { space, key } => {
                     spaces[space as usize].remove(key);
                 }
-                Op::DeleteRange { .. } | Op::Load { .. } => unreachable!("turns only put and delete"),
+                _ => unreachable!("turns only put and delete"),
             }
         }
     }

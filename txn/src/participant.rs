@@ -173,7 +173,7 @@ impl Participant {
                         newest = newest.max(ts);
                     }
                 }
-                Op::Delete { space: Space::Data, key } => {
+                Op::Delete { space: Space::Data, key } | Op::Purge { key } => {
                     if let Ok((key, ts)) = mvcc::split(key) {
                         noted.add(&self.changes, key, ts);
                         self.cache.invalidate(key);

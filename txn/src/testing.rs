@@ -57,6 +57,8 @@ pub(crate) struct TestNode {
     left: AtomicU64,
     /// Where a range splits just before the next proposal arrives.
     split_next: Mutex<Option<Vec<u8>>>,
+    /// What has been applied, while a test wants that for a follower's engine.
+    log: Mutex<Option<Vec<(RangeId, WriteBatch, ApplyState)>>>,
 }
 
 impl TestNode {
@@ -92,6 +94,7 @@ impl TestNode {
             jobs: Mutex::default(),
             left: AtomicU64::new(u64::MAX),
             split_next: Mutex::default(),
+            log: Mutex::default(),
         });
         let db = TxnDb::with_backend(node.clone(), participant, limits.clone()).unwrap();
         (node, db)
@@ -217,6 +220,9 @@ impl TestNode {
     fn apply(&self, range: RangeId, batch: &WriteBatch) {
         let state = ApplyState { applied: self.applied.fetch_add(1, SeqCst) + 1, term: 1 };
         self.engine.apply(&[(range, batch, state)]).expect("memory does not fail");
+        if let Some(log) = &mut *self.log.lock() {
+            log.push((range, batch.clone(), state));
+        }
         self.participant.on_applied(batch);
     }
 }

@@ -4,19 +4,21 @@
 //!
 //! | field | bytes | meaning |
 //! |---|---|---|
-//! | op | 1 | 0 put, 1 delete, 2 delete range, 3 load; bit 7 set: space `Intent`, clear: `Data` |
+//! | op | 1 | 0 put, 1 delete, 2 delete range, 3 load, 4 purge; bit 7 set: space `Intent`, clear: `Data` |
 //! | key length, key | varint, n | full engine key, the lower bound of a delete range, or the name of a staged file |
 //! | value length, value | varint, n | put: the value; delete range: the upper bound; else absent |
 //!
 //! A batch that loads files does nothing else: an engine adds files apart from its memory.
 
 use super::Space;
+use crate::mvcc::SUFFIX;
 use crate::{Error, Result};
 
 const PUT: u8 = 0;
 const DELETE: u8 = 1;
 const DELETE_RANGE: u8 = 2;
 const LOAD: u8 = 3;
+const PURGE: u8 = 4;
 const INTENT_BIT: u8 = 0x80;
 
 /// One effect, borrowed from its batch.
@@ -41,6 +43,11 @@ pub enum Op<'a> {
     Load {
         space: Space,
         file: &'a str,
+    },
+    /// Removes a version from the data space, and all older ones of its key. Which those are is not for the writer of a batch
+    /// to say: each replica's engine drops covered versions in its own time.
+    Purge {
+        key: &'a [u8],
     },
 }
 
@@ -88,6 +95,12 @@ impl WriteBatch {
     pub fn delete_range(&mut self, space: Space, lo: &[u8], hi: &[u8]) {
         self.op(DELETE_RANGE, space, lo);
         self.slice(hi);
+    }
+
+    /// See [`Op::Purge`]. The engine reads for it: a few hundred of them make a batch.
+    pub fn purge(&mut self, key: &[u8]) {
+        assert!(key.len() >= SUFFIX, "a purge names a version");
+        self.op(PURGE, Space::Data, key);
     }
 
     /// Adds the entries of a file that `Engine::stage` has written. The batch must hold nothing else.
@@ -160,6 +173,7 @@ fn read_op<'a>(rest: &mut &'a [u8]) -> Option<Op<'a>> {
         DELETE => Some(Op::Delete { space, key }),
         DELETE_RANGE => Some(Op::DeleteRange { space, lo: key, hi: read_slice(rest)? }),
         LOAD => Some(Op::Load { space, file: std::str::from_utf8(key).ok()? }),
+        PURGE if space == Space::Data && key.len() >= SUFFIX => Some(Op::Purge { key }),
         _ => None,
     }
 }
@@ -206,10 +220,11 @@ mod tests {
         batch.put(Space::Data, b"k", b"val");
         batch.delete(Space::Intent, b"k2");
         batch.delete_range(Space::Data, b"a", b"b");
-        assert_eq!(batch.as_bytes(), b"\x00\x01k\x03val\x81\x02k2\x02\x01a\x01b");
+        batch.purge(b"k87654321");
+        assert_eq!(batch.as_bytes(), b"\x00\x01k\x03val\x81\x02k2\x02\x01a\x01b\x04\x09k87654321");
         let again = WriteBatch::from_bytes(batch.as_bytes().to_vec()).unwrap();
         assert_eq!(again.iter().collect::<Vec<_>>(), batch.iter().collect::<Vec<_>>());
-        assert_eq!(again.len(), 3);
+        assert_eq!(again.len(), 4);
         let mut load = WriteBatch::new();
         load.load(Space::Intent, "f1");
         assert_eq!(load.as_bytes(), b"\x83\x02f1");
@@ -225,6 +240,8 @@ mod tests {
             b"\x00\x05k",
             b"\x00\x01k",
             b"\x07\x01k",
+            b"\x04\x01k",
+            b"\x84\x09k87654321",
             b"\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff",
             b"\x03\x01\xff",
             b"\x03\x01f\x01\x01k",

@@ -8,7 +8,8 @@
 //! - `read` has snapshots and cursors. Every apply publishes a `View`, so that taking a snapshot is
 //!   a pointer copy; point reads reuse pooled cursors.
 //! - `pinned` holds cursors and snapshots that keep the database open: unsafe code, as is `malloc`'s one call.
-//! - `gc` drops covered versions while RocksDB compacts; `reclaim` gives the space of removed spans back.
+//! - `gc` drops covered versions while RocksDB compacts, `purge` finds those that are left of a deleted key; `reclaim` gives the
+//!   space of removed spans back.
 //! - `staged` writes table files beside the database, for batches that load them; `warm` then reads them
 //!   into the block cache.
 //!
@@ -22,6 +23,7 @@ mod gc;
 mod malloc;
 mod options;
 mod pinned;
+mod purge;
 mod read;
 mod reclaim;
 mod staged;
@@ -40,6 +42,7 @@ use super::{
 use crate::{Error, Result, Ts};
 use gc::Garbage;
 pub use options::LsmOptions;
+use purge::Purges;
 pub use read::{LsmIter, LsmSnapshot};
 use read::{Shared, View};
 use reclaim::Reclaimer;
@@ -105,10 +108,15 @@ impl LsmEngine {
     /// Applies batches of one turn as one atom.
     fn write(&self, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         self.change(|store| {
-            let mut out = rocksdb::WriteBatch::default();
+            let (mut out, purges) = (rocksdb::WriteBatch::default(), Purges::of(self, batches));
             for (at, (range, effects, state)) in batches.iter().enumerate() {
                 for op in effects.iter() {
-                    push_op(store, &mut out, batches, op)?;
+                    match op {
+                        Op::Purge { key } => {
+                            purges.each_version(key, |key| out.delete_cf(store.family(Family::Data), key))?;
+                        }
+                        op => push_op(store, &mut out, batches, op)?,
+                    }
                 }
                 // One atom: of a run of batches of one range only the last state is ever seen.
                 if batches.get(at + 1).is_none_or(|(next, _, _)| next != range) {
@@ -278,6 +286,7 @@ fn push_op(
             out.delete_range_cf(store.family(space.into()), lo, hi);
         }
         Op::DeleteRange { .. } => {}
+        Op::Purge { .. } => return Err(Error::Malformed { what: "write batch: a purge that no log holds" }),
         Op::Load { .. } => return Err(Error::Malformed { what: "write batch: a file beside other effects" }),
     }
     Ok(())

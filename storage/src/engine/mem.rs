@@ -44,7 +44,6 @@ struct State {
 
 impl State {
     /// Drops versions as an engine does that rewrites its files: what goes is durable, and so is what covers it.
-    /// Were it otherwise, a crash would bring back versions below a delete marker that the log has removed since.
     fn collect_garbage(&mut self) {
         for (key, value) in self.durable.garbage(self.safe_point) {
             self.collected.versions += 1;
@@ -63,6 +62,10 @@ impl State {
             }
             Op::Delete { space, key } => spaces[space as usize].remove(key),
             Op::DeleteRange { space, lo, hi } => spaces[space as usize].remove_range(lo, hi),
+            Op::Purge { key } => {
+                let span = mvcc::this_and_older(key)?;
+                spaces[Space::Data as usize].remove_range(&span.lo, &span.hi);
+            }
             Op::Load { space, file } => {
                 let entries = self.staged.get(file);
                 for (key, value) in entries.ok_or(Error::Malformed { what: "name of a staged file" })? {

@@ -98,7 +98,7 @@ impl Model {
                     }
                     Op::DeleteRange { space, lo, hi } => self.spaces[space as usize]
                         .retain(|k, _| &k[..] < lo || !hi.is_empty() && &k[..] >= hi),
-                    Op::Load { .. } => unreachable!("turns load no files"),
+                    Op::Load { .. } | Op::Purge { .. } => unreachable!("turns know no files and no versions"),
                 }
             }
             self.states.insert(*range, *state);

@@ -184,7 +184,42 @@ fn mem_garbage() {
     garbage(&Subject::mem());
 }
 
-/// Else the log, which names the versions that it removes, would leave those that a crash brings back.
+/// Older versions lie in files, in memory and in the purge's own turn.
+fn purges(subject: &Subject) {
+    let mut applied = 0;
+    let mut step = |batch| {
+        applied += 1;
+        (RANGES[0], batch, ApplyState { applied, term: 1 })
+    };
+    let puts = |versions: &[(u8, u64)]| {
+        let mut batch = WriteBatch::new();
+        versions
+            .iter()
+            .for_each(|(n, ts)| batch.put(Space::Data, &versioned(*n, *ts), &version(Some(b"row"))));
+        batch
+    };
+    apply(&subject.engine, &vec![step(puts(&[(1, 0), (1, 1), (2, 0), (2, 1), (3, 1), (4, 1)]))]);
+    subject.engine.checkpoint().unwrap();
+    apply(&subject.engine, &vec![step(puts(&[(2, 2), (4, 2)]))]);
+    let mut purge = WriteBatch::new();
+    // Of the second key this replica lacks the very version that is named.
+    [versioned(2, 4), versioned(4, 3)].iter().for_each(|key| purge.purge(key));
+    apply(&subject.engine, &vec![step(puts(&[(2, 3), (2, 4), (2, 5), (3, 4)])), step(purge)]);
+    let left = forwards(&subject.engine.snapshot(), Space::Data, &whole());
+    let left: Vec<_> = left.into_iter().map(|(key, _)| key).collect();
+    assert_eq!(left, [(1, 1), (1, 0), (2, 5), (3, 4), (3, 1)].map(|(n, ts)| versioned(n, ts)));
+}
+
+#[test]
+fn lsm_purges() {
+    purges(&Subject::lsm(16 << 20));
+}
+
+#[test]
+fn mem_purges() {
+    purges(&Subject::mem());
+}
+
 #[test]
 fn mem_drops_only_what_a_crash_does_not_bring_back() {
     let engine = MemEngine::new();

@@ -1,7 +1,7 @@
 //! The steps of a commit across ranges, told by what is proposed: tests end the process at each of them.
 
 use storage::engine::{AnyEngine, Engine as _, Op, ReadMode, Snapshot as _, Space, WriteBatch};
-use storage::{Ts, mvcc};
+use storage::mvcc;
 
 use super::record::{self, Record};
 use super::recover;
@@ -28,12 +28,12 @@ pub(crate) enum Step {
 }
 
 impl Step {
-    /// The step that a batch takes, given the safe point and where it will be applied; `None`: it is none of these.
-    pub(crate) fn of(batch: &WriteBatch, safe: Ts, engine: &AnyEngine) -> Option<Step> {
-        batch.iter().filter_map(|op| Step::of_op(op, safe, engine)).max()
+    /// The step that a batch takes, given where it will be applied; `None`: it is none of these.
+    pub(crate) fn of(batch: &WriteBatch, engine: &AnyEngine) -> Option<Step> {
+        batch.iter().filter_map(|op| Step::of_op(op, engine)).max()
     }
 
-    fn of_op(op: Op<'_>, safe: Ts, engine: &AnyEngine) -> Option<Step> {
+    fn of_op(op: Op<'_>, engine: &AnyEngine) -> Option<Step> {
         let is_row = |key: &[u8]| key.first() > Some(&LOCAL_BYTE);
         match op {
             Op::Put { space: Space::Intent, key, .. } if is_row(key) => Some(Step::Prewrite),
@@ -47,10 +47,7 @@ impl Step {
                 let known = engine.snapshot().get(Space::Data, key, ReadMode::Block);
                 known.expect("memory does not fail").map(|_| Step::TakePartBack)
             }
-            // Garbage collection removes versions up to the safe point, which no open commit lies below.
-            Op::Delete { space: Space::Data, key } if is_row(key) => {
-                (mvcc::split(key).ok()?.1 > safe).then_some(Step::TakePartBack)
-            }
+            Op::Delete { space: Space::Data, key } if is_row(key) => Some(Step::TakePartBack),
             Op::Delete { space: Space::Data, key } => {
                 record::owner(mvcc::split(key).ok()?.0)?;
                 let found = engine.snapshot().get(Space::Data, key, ReadMode::Block);

@@ -1,13 +1,13 @@
 //! Collecting one index, or a span that is not used any more.
 //!
 //! The engine drops covered versions when it rewrites its files, but never a delete marker: a version
-//! below it may lie in a file that the rewriting does not see. Here all versions of a key are seen, so
-//! keys whose newest version at or below the safe point is a marker are removed, by a batch in the log
-//! that names the very versions. Commits of the same keys have later timestamps and do not meet it.
+//! below it may lie in a file that the rewriting does not see. So keys whose newest version at or below
+//! the safe point is a marker are purged, by a batch in the log that names the marker: every replica removes
+//! it with the older versions that it still has, which may be more than this one has. Commits of the same
+//! keys have later timestamps and do not meet it.
 
 use std::sync::Arc;
 
-use storage::Ts;
 use storage::engine::{Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
 use storage::mvcc;
 
@@ -19,6 +19,8 @@ use crate::{Result, TxnDb};
 const WORTH_PART: u64 = 5;
 /// Spans that one batch removes.
 const MOST_SPANS: usize = 1024;
+/// Keys that one batch purges: every replica reads them while it applies, and commits wait behind that.
+const MOST_PURGES: usize = 256;
 /// Versions that are looked at under one snapshot of the engine.
 const LOOK_AT: usize = 100_000;
 
@@ -97,46 +99,34 @@ impl TxnDb {
     }
 }
 
-/// Removes the versions of deleted keys; answers the engine key to go on at, if any is left.
+/// Purges deleted keys; answers the engine key to go on at, if any is left.
 fn deleted(db: &TxnDb, span: &Span) -> Result<(WriteBatch, Option<Vec<u8>>)> {
     let safe = db.gc.lock().stored();
     let snapshot = db.backend.snapshot();
     let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;
     let mut batch = WriteBatch::new();
-    let mut dead = Dead::default();
+    // The key whose versions go by, newest first, and whether one at or below the safe point has.
+    let (mut current, mut is_settled) = (vec![], false);
     let mut seen = 0;
     let mut valid = iter.seek_ge(&span.lo)?;
     while valid {
         let (key, ts) = mvcc::split(iter.key())?;
-        let new_key = dead.key != key;
-        if new_key && (seen >= LOOK_AT || batch.as_bytes().len() >= db.limits.chunk_bytes) {
-            return Ok((batch, Some(iter.key().to_vec())));
+        if current != key {
+            let is_full = batch.len() >= MOST_PURGES || batch.as_bytes().len() >= db.limits.chunk_bytes;
+            if seen >= LOOK_AT || is_full {
+                return Ok((batch, Some(iter.key().to_vec())));
+            }
+            key.clone_into(&mut current);
+            is_settled = false;
         }
-        if dead.holds(key, ts, safe, mvcc::read_version(iter.value())?.row.is_none()) {
-            batch.delete(Space::Data, iter.key());
+        if ts <= safe && !is_settled {
+            is_settled = true;
+            if mvcc::read_version(iter.value())?.row.is_none() {
+                batch.purge(iter.key());
+            }
         }
         seen += 1;
         valid = iter.next()?;
     }
     Ok((batch, None))
-}
-
-/// What is known of the key whose versions go by, newest first.
-#[derive(Default)]
-struct Dead {
-    key: Vec<u8>,
-    /// Whether the newest version at or below the safe point is a marker; `None`: it has not come yet.
-    deleted: Option<bool>,
-}
-
-impl Dead {
-    /// Whether nobody needs this version because its key is deleted.
-    fn holds(&mut self, key: &[u8], ts: Ts, safe: Ts, marker: bool) -> bool {
-        if self.key != key {
-            self.key.clear();
-            self.key.extend_from_slice(key);
-            self.deleted = None;
-        }
-        ts <= safe && *self.deleted.get_or_insert(marker)
-    }
 }

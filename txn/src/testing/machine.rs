@@ -128,7 +128,6 @@ pub(super) struct Machine {
     term: Term,
     tso: Arc<Tso>,
     engine: Arc<AnyEngine>,
-    participant: Arc<Participant>,
     asked: Arc<AtomicBool>,
     /// A proposal is applied before `propose` returns: who waits for it holds the only thread.
     eager: AtomicBool,
@@ -171,7 +170,6 @@ impl Machine {
             driver: Mutex::new(Some(driver)),
             tso,
             engine,
-            participant: participant.clone(),
             asked,
             eager: AtomicBool::new(true),
             jobs: Mutex::default(),
@@ -239,7 +237,7 @@ impl Machine {
 
     /// The node gets a proposal.
     fn hand_over(&self, driver: &mut Driver<Answer>, (route, batch, waiter): Proposal) {
-        if let Some(step) = Step::of(&batch, self.participant.gc_floor(), &self.engine) {
+        if let Some(step) = Step::of(&batch, &self.engine) {
             self.fate.lock().notice(step);
         }
         driver.step(Event::Propose { term: self.term, route, batch, waiter });

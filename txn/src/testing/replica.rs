@@ -1,4 +1,4 @@
-//! Fences on the leader, and a replica over the same engine that hears only what the test tells it.
+//! Fences on the leader, and a replica that hears only what the test tells it, over the same engine or one of its own.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::executor::block_on;
 use storage::Ts;
+use storage::engine::mem::MemEngine;
 use storage::engine::{Engine as _, Space, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 
@@ -142,4 +143,27 @@ fn a_replica_takes_up_the_safe_point() {
     replica.tidy().unwrap();
     assert!(matches!(replica.admit(&old), Err(Error::SnapshotTooOld)));
     replica.admit(&new).unwrap();
+}
+
+#[tokio::test]
+async fn a_deleted_row_stays_deleted_where_more_of_its_versions_were_left_than_on_the_leader() {
+    let (node, db) = TestNode::start(&Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, ..Limits::default() });
+    *node.log.lock() = Some(vec![]);
+    write(&db, 1, "old");
+    write(&db, 1, "new");
+    let mut delete = db.begin(TxnOptions::default());
+    delete.delete(key(1));
+    let ts = delete.commit().await.unwrap().ts.unwrap();
+    db.advance_gc(Duration::ZERO).await.unwrap();
+    node.engine.checkpoint().unwrap();
+    node.engine.compact(&table()).unwrap();
+    assert_eq!(node.engine.collected().versions, 2);
+    db.collect_garbage().await.unwrap();
+    let follower = MemEngine::new();
+    for (range, batch, state) in node.log.lock().take().unwrap() {
+        follower.apply(&[(range, &batch, state)]).unwrap();
+    }
+    assert_eq!(follower.approx_bytes(&table()).unwrap(), 0);
+    let replica = Replica::new(Arc::new(follower.into()), Limits::default());
+    assert_eq!(replica.db().view(ts).get(&key(1)).await.unwrap(), None);
 }
