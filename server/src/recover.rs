@@ -51,10 +51,12 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         );
         return Ok(());
     }
+    // First: what follows must never reach the former peers, also if it is interrupted.
+    let cluster = Identity::secede(dir).map_err(failed)?;
     driver.recover_alone().map_err(failed)?;
-    print(
-        "Done. Start this node, and let others join it with empty directories. Never start the removed ones again.\n",
-    );
+    print(&format!(
+        "Done: this is now cluster {cluster}. Start this node, and let others join it with empty directories.\n"
+    ));
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! When a majority is lost for good: one node's disk becomes a cluster of its own.
 //!
 //! Every entry of its log counts as committed, since any of them may have been acknowledged. What only the others had is
-//! lost. The others are removed; they must not come back with their old directories.
+//! lost. The others are removed, and the caller gives the cluster a new name (`Identity::secede`).
 
 use storage::Ts;
 use storage::engine::{ApplyState, Engine as _, RangeId, Snapshot as _, WriteBatch};

@@ -20,9 +20,15 @@ use crate::members::Start;
 const NODE: &str = "NODE";
 const TOKEN: &str = "join-token";
 
-/// Drawn by the founder; never zero.
+/// Drawn by the founder, and by a recovery; never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterId(pub(super) u64);
+
+impl ClusterId {
+    pub(super) fn draw() -> ClusterId {
+        ClusterId(rand::random_range(1..=u64::MAX))
+    }
+}
 
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -94,6 +100,17 @@ impl Identity {
     /// Which node a data directory is; `None`: it has never been in a cluster.
     pub fn of_directory(dir: &Path) -> io::Result<Option<NodeId>> {
         Ok(Record::read(dir)?.map(|record| record.id))
+    }
+
+    /// The member of this directory is from now on in a cluster of its own, with its own certificates: it and its former peers
+    /// are strangers, who believe nothing that the other says.
+    pub fn secede(dir: &Path) -> io::Result<ClusterId> {
+        let mut record = Record::read(dir)?.ok_or(io::ErrorKind::NotFound)?;
+        record.cluster = ClusterId::draw();
+        if record.credentials.is_some() {
+            record.credentials = Some(Credentials::found(record.cluster, record.id)?);
+        }
+        record.write(dir).map(|()| record.cluster)
     }
 
     /// A new start of a member, durably.

@@ -138,12 +138,12 @@ async fn join_at(entrance: &Entrance, address: &str) -> Result<Record, NetError>
 }
 
 fn found(entrance: &Entrance) -> io::Result<Identity> {
-    let cluster = ClusterId(rand::random_range(1..=u64::MAX));
+    let cluster = ClusterId::draw();
     let (credentials, security) = match &entrance.security {
         Security::Insecure => (None, Security::Insecure),
         Security::Token(given) => {
             let token = given.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
-            (Some(Credentials::found(cluster)?), Security::Token(Some(token)))
+            (Some(Credentials::found(cluster, NodeId::FOUNDER)?), Security::Token(Some(token)))
         }
     };
     tracing::info!(%cluster, "this node founds a cluster");

@@ -81,3 +81,19 @@ async fn the_spare_that_a_leaving_voter_waits_for_stays() {
         nodes.operate(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left")
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_was_recovered_by_mistake_leaves_the_others_alone() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, mistaken, other] = nodes.parts().await;
+    nodes.value(leader, "CREATE TABLE t AS SELECT 1").await;
+    nodes.kill(mistaken);
+    run(&["recover", "--data-dir", nodes.dir(mistaken).to_str().unwrap(), "--accept-data-loss"]).unwrap();
+    nodes.start(mistaken);
+    assert_eq!(nodes.value(mistaken, "SELECT count(*) FROM pg_nodes WHERE state = 'active'").await, "1");
+    // A node that starts asks all whom it knows whether it is still one of them.
+    nodes.kill(other);
+    nodes.start(other);
+    assert_eq!(nodes.value(other, "INSERT INTO t VALUES (2); SELECT count(*) FROM t").await, "2");
+    assert_eq!(nodes.value(leader, "SELECT count(*) FROM pg_nodes WHERE state = 'active'").await, "3");
+}
