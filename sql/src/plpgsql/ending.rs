@@ -36,7 +36,12 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
         Ending::Commit => {
             let _held_off = cx.cancel.hold_off();
             let (info, sagas) = (cx.info.clone(), cx.node.sagas.clone());
-            ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await
+            ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await?;
+            // The next transaction began before the commit, and has to see what that has defined.
+            if let Some(catalog) = cx.node.catalog.snapshot(cx.info.database) {
+                cx.txn.refresh_catalog(&catalog);
+            }
+            Ok(())
         }
         Ending::Rollback => {
             ended.rollback();
