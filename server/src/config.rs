@@ -2,6 +2,7 @@
 //! part that a node needs to be one of several.
 
 mod cluster;
+mod defaults;
 
 pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
@@ -103,6 +104,9 @@ pub struct Options {
     /// Log level, or a filter such as `info,cluster=debug` [default: info]
     #[arg(long, env = "PHANTOMDB_LOG", value_name = "FILTER")]
     pub log: Option<String>,
+    /// Default of a setting for all clients, such as log_statement=ddl; repeat it, or put `;` between several
+    #[arg(long, env = "PHANTOMDB_SET", value_name = "NAME=VALUE", value_delimiter = ';')]
+    pub set: Vec<String>,
     /// TOML file with any of these options as keys
     #[arg(long, env = "PHANTOMDB_CONFIG", value_name = "FILE")]
     #[serde(skip)]
@@ -110,7 +114,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 23] = [
+const KEYS: [&str; 24] = [
     "data-dir",
     "sql-addr",
     "http-addr",
@@ -134,6 +138,7 @@ const KEYS: [&str; 23] = [
     "tls-key",
     "log-format",
     "log",
+    "set",
 ];
 
 /// As in PostgreSQL; fewer where there are not so many.
@@ -174,6 +179,8 @@ pub struct Config {
     pub tls_files: Option<(PathBuf, PathBuf)>,
     pub log_format: LogFormat,
     pub log: String,
+    /// Names and values of settings that the sessions of clients begin with.
+    pub defaults: Vec<(String, String)>,
 }
 
 /// What is wrong with the configuration, in one line.
@@ -226,6 +233,7 @@ impl Options {
             tls_key: self.tls_key.or(file.tls_key),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
+            set: [file.set, self.set].concat(),
             config: None,
         }
     }
@@ -276,6 +284,7 @@ impl Options {
             tls_files,
             log_format: self.log_format.unwrap_or_default(),
             log: self.log.unwrap_or_else(|| "info".to_owned()),
+            defaults: defaults::checked(&self.set)?,
         })
     }
 }

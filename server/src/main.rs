@@ -50,7 +50,10 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
         .max_blocking_threads(MOST_THREADS)
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;
-    runtime.block_on(serve).map_err(|error| error.to_string())
+    let served = runtime.block_on(serve);
+    drop(runtime);
+    server::telemetry::flush();
+    served.map_err(|error| error.to_string())
 }
 
 /// A server in a directory of its own, removed at the end.
@@ -68,6 +71,8 @@ fn demo(demo: Demo) -> Result<(), String> {
     if options.config.is_none() {
         any_free_port(&mut options.sql_addr, "127.0.0.1:5432");
         any_free_port(&mut options.http_addr, "127.0.0.1:8080");
+        // The definitions of the sample data would fill the first screen.
+        options.log.get_or_insert_with(|| "info,audit=off".to_owned());
     }
     let result = match demo.nodes {
         1 => block_on(start::run_demo(options, !demo.no_load)),

@@ -2,6 +2,7 @@
 
 use crate::pgwire::Shared;
 use crate::role::Leading;
+use crate::telemetry;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -25,6 +26,7 @@ pub(crate) fn page(shared: &Shared) -> Result<String, fmt::Error> {
     log_and_engine(&mut page, node);
     lease(&mut page, shared);
     network(&mut page, shared);
+    errors_and_lines(&mut page);
     let mut text = String::new();
     encode(&mut text, &page.0)?;
     Ok(text)
@@ -214,6 +216,17 @@ fn network(page: &mut Page, shared: &Shared) {
         "Statements that this node has run for the leader",
         role.follower_reads(),
     );
+}
+
+fn errors_and_lines(page: &mut Page) {
+    let errors = Family::<[(&str, &str); 1], Counter>::default();
+    for (sqlstate, count) in telemetry::errors::counts() {
+        errors.get_or_create(&[("sqlstate", sqlstate)]).inc_by(count);
+    }
+    let help = "Errors that this node has made for clients, by `sqlstate`; codes that RAISE makes up count as `other`";
+    page.0.register("phantomdb_sql_errors", help, errors);
+    let help = "Lines of the server's log that were dropped because standard error did not take them";
+    page.counter("phantomdb_stderr_dropped_lines", help, telemetry::dropped_lines());
 }
 
 struct Page(Registry);

@@ -6,7 +6,7 @@
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
 //! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
-//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself.
+//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself. `journal` and `statements` write to the log.
 //!
 //! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
 //! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session does about its lease.
@@ -27,6 +27,7 @@ mod decode;
 mod encode;
 mod extended;
 mod input;
+mod journal;
 mod line;
 mod listener;
 mod login;
@@ -39,6 +40,7 @@ mod sieve;
 mod simple;
 mod socket;
 mod startup;
+mod statements;
 mod threads;
 mod trunk;
 mod tunnel;

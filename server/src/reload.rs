@@ -1,6 +1,6 @@
 //! The configuration while the server runs: SIGHUP and `pg_reload_conf()` read it again.
 //!
-//! `log`, `authentication-timeout`, `tls-cert`, `tls-key` and the certificate's files take effect for what comes after;
+//! `log`, `set`, `authentication-timeout`, `tls-cert`, `tls-key` and the certificate's files take effect for what comes after;
 //! everything else needs a new start. A configuration with a fault changes nothing.
 
 use crate::config::{Authentication, Config, ConfigError, Options};
@@ -23,6 +23,7 @@ impl Server {
         let read = options.load()?;
         let next = Config {
             log: read.log.clone(),
+            defaults: read.defaults.clone(),
             authentication_timeout: read.authentication_timeout,
             tls_files: read.tls_files.clone(),
             ..self.config.clone()
@@ -45,7 +46,11 @@ pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
         Authentication::Trust => None,
         Authentication::Password => Some(tls::of(config).map_err(ConfigError)?),
     };
-    Ok(Welcome { tls, authentication_timeout: config.authentication_timeout })
+    Ok(Welcome {
+        tls,
+        authentication_timeout: config.authentication_timeout,
+        defaults: config.defaults.clone(),
+    })
 }
 
 /// What sessions show of it.

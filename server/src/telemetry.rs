@@ -1,13 +1,24 @@
 //! Logs: one subscriber for the process, as lines for people or as JSON. The filter can change while it runs.
+//!
+//! Lines reach standard error through a `queue`, so that nobody waits for it. `errors` counts what clients were told.
+//! The lines about sessions are made in `pgwire::journal`, `pgwire::statements` and `sql::log`.
+
+pub(crate) mod errors;
+mod queue;
 
 use crate::config::{Config, ConfigError, LogFormat};
-use std::io::IsTerminal;
+use queue::Queue;
 use std::sync::OnceLock;
+use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 
 type Refilter = Box<dyn Fn(EnvFilter) + Send + Sync>;
 
+/// How long a process that ends waits for a log that nobody reads.
+const LAST_LINES: Duration = Duration::from_secs(2);
+
 static REFILTER: OnceLock<Refilter> = OnceLock::new();
+static QUEUE: Queue = Queue::new();
 
 fn filter(text: &str) -> Result<EnvFilter, ConfigError> {
     EnvFilter::try_new(text).map_err(|error| ConfigError(format!("log: {error}")))
@@ -15,14 +26,12 @@ fn filter(text: &str) -> Result<EnvFilter, ConfigError> {
 
 /// Sends logs to standard error; an unreadable filter is an error of configuration.
 pub fn init(config: &Config) -> Result<(), ConfigError> {
-    let builder = tracing_subscriber::fmt()
-        .with_env_filter(filter(&config.log)?)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_writer(std::io::stderr);
+    let builder =
+        tracing_subscriber::fmt().with_env_filter(filter(&config.log)?).with_ansi(false).with_writer(&QUEUE);
     // Changing the filter fails when the subscriber is gone, and with it the log.
     let (installed, refilter): (_, Refilter) = match config.log_format {
         LogFormat::Human => {
-            let builder = builder.with_target(false).with_filter_reloading();
+            let builder = builder.with_filter_reloading();
             let handle = builder.reload_handle();
             (builder.try_init(), Box::new(move |filter| drop(handle.reload(filter))))
         }
@@ -35,6 +44,7 @@ pub fn init(config: &Config) -> Result<(), ConfigError> {
     // A second start in one process (tests) keeps the first subscriber.
     if installed.is_ok() {
         let _ = REFILTER.set(refilter);
+        QUEUE.start().map_err(|error| ConfigError(format!("cannot start the log: {error}")))?;
     }
     Ok(())
 }
@@ -46,4 +56,14 @@ pub(crate) fn refilter(log: &str) -> Result<(), ConfigError> {
         refilter(filter);
     }
     Ok(())
+}
+
+/// Waits for the lines that are not written yet. To be called before the process ends.
+pub fn flush() {
+    QUEUE.flush(LAST_LINES);
+}
+
+/// Lines that were lost since the process began.
+pub(crate) fn dropped_lines() -> u64 {
+    QUEUE.dropped()
 }

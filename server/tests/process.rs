@@ -8,6 +8,8 @@ mod clients;
 mod cluster;
 mod files;
 mod harness;
+mod log;
 mod reload;
 mod secure;
+mod timeouts;
 mod watching;

@@ -1,8 +1,10 @@
 //! How a running statement is told to stop.
 
 use crate::{Result, SqlError, SqlState};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use tokio::time::Instant;
 
 /// Why a statement has to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,8 @@ struct Cancel {
     reason: AtomicU8,
     /// Commits that are waited for.
     held: AtomicU32,
+    /// When a procedure ended its transaction last: the time of `transaction_timeout` begins anew there.
+    next_transaction: Mutex<Option<Instant>>,
 }
 
 /// As long as this is there a cancel waits: a commit that is on its way has an outcome, which belongs to whoever asked
@@ -74,6 +78,15 @@ impl CancelToken {
     pub(crate) fn hold_off(&self) -> HeldOff {
         self.0.held.fetch_add(1, Ordering::Release);
         HeldOff(self.clone())
+    }
+
+    /// The running statement has ended a transaction and goes on in the next one.
+    pub(crate) fn begin_next_transaction(&self) {
+        *self.0.next_transaction.lock() = Some(Instant::now());
+    }
+
+    pub(crate) fn next_transaction_began(&self) -> Option<Instant> {
+        *self.0.next_transaction.lock()
     }
 
     pub(crate) fn is_held_off(&self) -> bool {

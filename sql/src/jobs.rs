@@ -59,7 +59,8 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
     let locks = LockSession::new(node.db.clone(), 0);
     if let Err(error) = run(&node, &job, &locks, None, &CancelToken::default()).await {
         let record = job.record();
-        tracing::warn!(%error, job = record.id.0, command = %record.command, "a job has ended early");
+        let (error, command) = (&*crate::log::bounded(error.message()), &*record.command);
+        tracing::warn!(error, job = record.id.0, command, "a job has ended early");
         if job.wants_driver() {
             // It could not even be given up, perhaps for want of space.
             tokio::select! {

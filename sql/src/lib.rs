@@ -13,7 +13,7 @@
 //! | Planning | `plan`, `table` (rows as keys and values), `expr` (compiled expressions) |
 //! | Introspection | `system` (functions that need session or catalog), `pgcatalog` (system catalogs as tables) |
 //! | Binding | `bind` |
-//! | State | `info` (of one session), `shared` (between sessions), `statistics`, `settings` |
+//! | State | `log` (lines about sessions), `info` (of one session), `shared` (between sessions), `statistics`, `settings` |
 //! | Definitions | `privilege`, `ir`, `catalog` |
 //! | Ground | `resources` (memory, threads), `cancel`, `memo`, `txn_error` |
 //! | Crates below | `kernels` is `sql/functions`; `parse` and `words` are `sql/syntax`; the rest is `sql/types` |
@@ -32,6 +32,7 @@ pub mod follower;
 pub mod info;
 pub mod ir;
 pub mod jobs;
+pub mod log;
 mod memo;
 pub mod node;
 pub mod pgcatalog;

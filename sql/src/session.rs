@@ -13,6 +13,7 @@
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
+//! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks.
 //! - `utility`: statements that the session answers itself, with `constraints`, `databases` and `past` (older snapshots).
 
 mod alone;
@@ -28,6 +29,7 @@ mod extended;
 mod image;
 mod job;
 mod lifecycle;
+mod logged;
 mod past;
 mod plan_cache;
 pub mod portals;
@@ -39,9 +41,11 @@ pub mod statements;
 mod tables;
 pub mod transaction;
 mod utility;
+mod watch;
 
 pub use image::SessionImage;
 pub use lifecycle::{Session, SessionStart, Step};
 pub use portals::{Formats, Portal};
 pub use statements::Prepared;
 pub use transaction::SessionTxn;
+pub use watch::Watcher;

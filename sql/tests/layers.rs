@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// From the bottom up; `src/lib.rs` says what each is for.
-const LAYERS: &str = "txn_error memo cancel resources catalog ir privilege settings statistics shared info bind pgcatalog system
+const LAYERS: &str = "txn_error memo cancel resources catalog ir privilege settings statistics shared info log bind pgcatalog system
     expr table plan node analyze exec/access exec/batch exec/row exec/write exec explain jobs ddl plpgsql saga dispatch copy
     follower session saga_runner start";
 

@@ -243,7 +243,9 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         .tls_files
         .iter()
         .flat_map(|(cert, key)| [["--tls-cert".into(), cert.into()], ["--tls-key".into(), key.into()]]);
-    texts.chain(files).flatten().collect()
+    let defaults =
+        config.defaults.iter().map(|(name, value)| ["--set".into(), format!("{name}={value}").into()]);
+    texts.chain(files).chain(defaults).flatten().collect()
 }
 
 /// Lines of the standard input, read by a thread that nobody waits for at the end.

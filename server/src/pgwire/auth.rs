@@ -1,7 +1,8 @@
 //! Who is there: trust or SCRAM-SHA-256, against the role's stored verifier.
 
-use super::encode::{self, Severity};
+use super::encode;
 use super::input::Input;
+use super::journal::Trace;
 use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
@@ -11,12 +12,26 @@ use crate::config::Authentication;
 use pgwire::messages::startup::Authentication as Request;
 use sql::node::SqlNode;
 use sql::session::run::{self, Login};
-use sql::{SqlError, SqlState};
+use sql::settings::ErrorLevel;
+use sql::{Oid, SqlError, SqlState};
 use std::io;
 use tokio::io::AsyncWriteExt;
 
 const PLAIN: &str = "SCRAM-SHA-256";
 const PLUS: &str = "SCRAM-SHA-256-PLUS";
+
+/// Why a client may not come in.
+pub(super) struct Refusal {
+    pub(super) error: SqlError,
+    /// For the log alone: a stranger must not learn which roles there are.
+    pub(super) reason: Option<&'static str>,
+}
+
+impl From<SqlError> for Refusal {
+    fn from(error: SqlError) -> Refusal {
+        Refusal { error, reason: None }
+    }
+}
 
 /// The role and database of an authenticated client, or why not.
 pub(super) async fn authenticate(
@@ -24,17 +39,26 @@ pub(super) async fn authenticate(
     shared: &Shared,
     node: &SqlNode,
     startup: &Startup,
-) -> io::Result<Result<Login, SqlError>> {
+) -> io::Result<Result<Login, Refusal>> {
     let login = match run::login(node, &startup.database, &startup.user) {
         Ok(login) => login,
-        Err(error) => return Ok(Err(error)),
+        Err(error) => return Ok(Err(error.into())),
     };
     if shared.role.config.authentication == Authentication::Password
         && let Err(error) = scram(visitor, shared, startup, login.verifier()).await?
     {
-        return Ok(Err(error));
+        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(&login));
+        return Ok(Err(Refusal { error, reason }));
     }
-    Ok(login.checked(&startup.database, &startup.user))
+    Ok(login.checked(&startup.database, &startup.user).map_err(Refusal::from))
+}
+
+fn why_not(login: &Login) -> &'static str {
+    match login.verifier() {
+        Some(_) => "wrong password",
+        None if login.role == Oid::NONE => "the role does not exist",
+        None => "the role has no password, or an expired one",
+    }
 }
 
 fn refused(user: &str) -> SqlError {
@@ -58,7 +82,7 @@ async fn scram(
     encode::authentication(out, &Request::SASL(mechanisms));
     flush(socket, out).await?;
 
-    let Some(first) = password_message(socket, input).await?? else { return Ok(Err(gone())) };
+    let first = password_message(socket, input).await??.ok_or_else(gone)?;
     let Some((mechanism, client_first)) = sasl_initial(&first) else {
         return Ok(Err(malformed("invalid SASL message")));
     };
@@ -75,7 +99,7 @@ async fn scram(
     encode::authentication(out, &Request::SASLContinue(exchange.server_first().to_owned().into()));
     flush(socket, out).await?;
 
-    let Some(last) = password_message(socket, input).await?? else { return Ok(Err(gone())) };
+    let last = password_message(socket, input).await??.ok_or_else(gone)?;
     let Ok(client_final) = std::str::from_utf8(&last) else {
         return Ok(Err(malformed("malformed SCRAM message")));
     };
@@ -95,8 +119,9 @@ fn error(failure: Failure, user: &str) -> SqlError {
     }
 }
 
-fn gone() -> SqlError {
-    SqlError::new(SqlState::CONNECTION_FAILURE, "connection lost during authentication")
+/// No refusal: psql hangs up to ask its user for the password.
+fn gone() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "connection lost during authentication")
 }
 
 fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
@@ -124,8 +149,13 @@ async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<
 }
 
 /// Tells the client why it may not stay.
-pub(super) async fn refuse(socket: &mut Socket, out: &mut Vec<u8>, error: &SqlError) -> io::Result<()> {
-    encode::error(out, Severity::Fatal, error, None);
+pub(super) async fn refuse(
+    socket: &mut Socket,
+    out: &mut Vec<u8>,
+    error: &SqlError,
+    trace: Trace,
+) -> io::Result<()> {
+    encode::error(out, ErrorLevel::Fatal, error, None, trace);
     flush(socket, out).await
 }
 

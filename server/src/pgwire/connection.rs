@@ -10,18 +10,20 @@
 
 use super::again::Again;
 use super::decode;
-use super::encode::{self, Severity};
+use super::encode;
 use super::input::{Frame, Input};
+use super::journal;
 use super::line::Line;
 use super::moving::{Rest, send};
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
+use super::statements::Timed;
 use super::tunnel::{self, Arrival, Origin, Want};
 use super::visit::{Visitor, terminated};
 use crate::role::Leading;
 use sql::resources::Aside;
 use sql::session::{Portal, Session, Step};
-use sql::settings::NoticeLevel;
+use sql::settings::{ErrorLevel, NoticeLevel, Statements};
 use sql::shared::Phase;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
@@ -53,6 +55,8 @@ pub(super) struct Connection {
     pub(super) again: Option<Again>,
     /// When `statement_timeout` ends what the client has begun.
     pub(super) deadline: Option<Instant>,
+    /// The message that runs, if the log may want its duration.
+    pub(super) timed: Option<Timed>,
     /// Where the connection is now.
     pub(super) place: Place,
     origin: Origin,
@@ -126,6 +130,7 @@ impl Connection {
             sent: 0,
             again: None,
             deadline: None,
+            timed: None,
             place: Place::Network,
             origin: arrival.origin,
             leading,
@@ -151,6 +156,7 @@ impl Connection {
                 Err(error) => break Err(error),
             }
         };
+        journal::left(&self.session, self.has_to_go());
         let Connection { mut socket, input, out, mut session, origin, .. } = self;
         let is_short = session.ends_soon();
         let close = async move { session.close().await };
@@ -253,7 +259,8 @@ impl Connection {
             () = expired => {
                 let (_, error) = timeout.expect("it expired");
                 if error.code() == SqlState::QUERY_CANCELED {
-                    self.outcome(Err(bare(error)));
+                    self.error(&error, None);
+                    self.skip_to_sync();
                 } else {
                     self.fatal(&error);
                 }
@@ -303,21 +310,42 @@ impl Connection {
     }
 
     fn fatal(&mut self, error: &SqlError) {
-        encode::error(&mut self.out, Severity::Fatal, error, None);
+        self.fatal_in(error, None);
+    }
+
+    fn fatal_in(&mut self, error: &SqlError, statement: Option<&str>) {
+        // Statements and jobs know one way for a session to be ended, 57P01; the client is told which it was.
+        let timed_out =
+            SqlError::new(SqlState::TRANSACTION_TIMEOUT, "terminating connection due to transaction timeout");
+        let error = if self.session.handle().has_timed_out() { &timed_out } else { error };
+        let trace = journal::failed(&self.session, ErrorLevel::Fatal, error, statement);
+        encode::error(&mut self.out, ErrorLevel::Fatal, error, None, trace);
         self.ending = true;
     }
 
     /// An error of a statement; the text is what its position counts in.
     pub(super) fn error(&mut self, error: &SqlError, text: Option<&str>) {
+        self.fail(error, text, text);
+    }
+
+    /// The same; without a text, the message tells the log which statement it was.
+    pub(super) fn error_in(&mut self, frame: &Frame, error: &SqlError, text: Option<Arc<str>>) {
+        let statement = text.clone().or_else(|| self.text_of(frame));
+        self.fail(error, text.as_deref(), statement.as_deref());
+    }
+
+    fn fail(&mut self, error: &SqlError, text: Option<&str>, statement: Option<&str>) {
         self.notices();
-        self.session.fail();
-        self.deadline = None;
+        (self.deadline, self.timed) = (None, None);
         let ends = [SqlState::ADMIN_SHUTDOWN, SqlState::CONNECTION_FAILURE].contains(&error.code());
         if ends && self.session.handle().is_terminated() {
-            self.fatal(error);
+            self.fatal_in(error, statement);
         } else {
-            encode::error(&mut self.out, Severity::Error, error, text);
+            let trace = journal::failed(&self.session, ErrorLevel::Error, error, statement);
+            encode::error(&mut self.out, ErrorLevel::Error, error, text, trace);
         }
+        // Only now: the settings of the transaction have said what to log.
+        self.session.fail();
     }
 
     /// Answers a message that needs nothing but memory; what is left to wait for otherwise.
@@ -328,6 +356,10 @@ impl Connection {
         let begins = matches!(frame.kind, b'Q' | b'P' | b'B' | b'D' | b'E' | b'F');
         if begins {
             self.begin_time();
+            let log = &self.session.settings().live().log;
+            if log.takes_time() || log.statements != Statements::None {
+                self.begin_logged(frame);
+            }
         }
         if begins && frame.body.len() > SHORT_MESSAGE {
             return Some(Left::Message);
@@ -354,7 +386,7 @@ impl Connection {
         };
         match done {
             Some(result) => {
-                self.outcome(result);
+                self.outcome(frame, result);
                 None
             }
             None => Some(Left::Message),
@@ -383,14 +415,14 @@ impl Connection {
                     b'D' => self.describe(frame),
                     _ => self.execute(frame).await?,
                 };
-                self.outcome(result);
+                self.outcome(frame, result);
                 Ok(())
             }
             (Left::Statement(portal), _) => self.run_known(frame, portal).await,
             (Left::Commit(step), _) => {
                 match self.session.finish(true).await {
                     Ok(()) => self.complete(step),
-                    Err(error) => self.error(&error, None),
+                    Err(error) => self.error_in(frame, &error, None),
                 }
                 self.sync_and_ready().await
             }
@@ -422,14 +454,23 @@ impl Connection {
         (self, outcome)
     }
 
-    /// An error of the extended protocol makes everything up to Sync void.
-    fn outcome(&mut self, result: Result<(), Failed>) {
-        if let Err((error, text)) = result {
-            self.error(&error, text.as_deref());
-            self.skipping = true;
-            // A client may wait for the error with a Flush, which is skipped from now on.
-            self.due = true;
+    /// How a message of the extended protocol has ended.
+    fn outcome(&mut self, frame: &Frame, result: Result<(), Failed>) {
+        match result {
+            Ok(()) if self.timed.is_some() => self.log_duration(),
+            Ok(()) => {}
+            Err((error, text)) => {
+                self.error_in(frame, &error, text);
+                self.skip_to_sync();
+            }
         }
+    }
+
+    /// An error of the extended protocol makes everything up to Sync void.
+    fn skip_to_sync(&mut self) {
+        self.skipping = true;
+        // A client may wait for the error with a Flush, which is skipped from now on.
+        self.due = true;
     }
 
     fn sync_now(&mut self) -> Option<Left> {
@@ -469,6 +510,9 @@ impl Connection {
     pub(super) fn ready(&mut self) {
         self.notices();
         self.deadline = None;
+        if self.timed.is_some() {
+            self.log_duration();
+        }
         if self.session.settings().has_reports() {
             for (name, value) in self.session.settings_mut().take_reports() {
                 encode::parameter_status(&mut self.out, name, &value);

@@ -4,6 +4,7 @@
 //! `pgwire` crate. What every statement sends is written here without a detour: the crate's messages own
 //! strings and lists of their own.
 
+use super::journal::Trace;
 use bytes::BytesMut;
 use pgwire::messages::Message;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResponse};
@@ -13,6 +14,7 @@ use pgwire::messages::startup::{
 use sql::ir::OutputColumn;
 use sql::oid::derived::relation_of_row_type;
 use sql::session::Formats;
+use sql::settings::ErrorLevel;
 use sql::shared::Notification;
 use sql::{Oid, SqlError};
 
@@ -130,16 +132,20 @@ pub(super) fn is_only_row_description(out: &[u8]) -> bool {
     }
 }
 
-/// How bad an ErrorResponse is: FATAL ends the connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Severity {
-    Error,
-    Fatal,
-}
-
-pub(super) fn error(out: &mut Vec<u8>, severity: Severity, error: &SqlError, text: Option<&str>) {
-    let word = if severity == Severity::Fatal { "FATAL" } else { "ERROR" };
-    seldom(out, &ErrorResponse::new(fields(word, error, text)));
+/// An ErrorResponse; FATAL ends the connection.
+///
+/// The trace stands where PostgreSQL names its source file. Drivers pass that field on and decide nothing by it, while they drop
+/// fields of unknown types, and some do decide by the routine's name. libpq shows a file only together with a line.
+pub(super) fn error(
+    out: &mut Vec<u8>,
+    level: ErrorLevel,
+    error: &SqlError,
+    text: Option<&str>,
+    trace: Trace,
+) {
+    let mut fields = fields(if level == ErrorLevel::Error { "ERROR" } else { "FATAL" }, error, text);
+    fields.extend([(b'F', trace.to_string()), (b'L', "0".to_owned())]);
+    seldom(out, &ErrorResponse::new(fields));
 }
 
 pub(super) fn notice(out: &mut Vec<u8>, severity: &str, error: &SqlError) {

@@ -48,6 +48,8 @@ pub(crate) struct Welcome {
     pub(crate) tls: Option<Tls>,
     /// Time for everything before the first ReadyForQuery.
     pub(crate) authentication_timeout: Duration,
+    /// Settings that sessions begin with.
+    pub(crate) defaults: Vec<(String, String)>,
 }
 
 impl Shared {
@@ -155,7 +157,11 @@ impl Listener {
         let (mut socket, mut out) = (socket, Vec::with_capacity(1024));
         let visitor = match want {
             Ok(want) => Visitor { socket, input, out, arrival: Arrival { origin, want } },
-            Err(error) => return super::auth::refuse(&mut socket, &mut out, &error).await.map(|()| None),
+            Err(error) => {
+                let who = sql::log::Who { client: Some(peer), ..Default::default() };
+                let trace = super::journal::refused(&who, &error, None);
+                return super::auth::refuse(&mut socket, &mut out, &error, trace).await.map(|()| None);
+            }
         };
         match role.leading().filter(|leading| !leading.is_leaving()) {
             Some(leading) => {

@@ -1,12 +1,13 @@
 //! A visitor gets its session on this node: a new one, after its password, or the one that it had elsewhere.
 
+use super::auth::Refusal;
 use super::connection::Connection;
 use super::line::Line;
 use super::listener::Shared;
 use super::startup::Startup;
 use super::tunnel::{Origin, Want, keepalive};
-use super::visit::Visitor;
-use super::{auth, encode};
+use super::visit::{LAST_WORD, Visitor};
+use super::{auth, encode, journal};
 use crate::config;
 use crate::role::Leading;
 use cluster::net::Pass;
@@ -42,15 +43,19 @@ async fn begin(
             leading.sessions.cancel(*pid, secret);
             return Ok(None);
         }
-        Want::Resume(image) => resume(leading, &origin, image),
+        Want::Resume(image) => resume(leading, &origin, image).map_err(Refusal::from),
         Want::Start(startup) => {
             let login = log_in(&mut visitor, shared, leading, startup).await?;
-            login.and_then(|login| start(leading, &origin, startup, &login))
+            login.and_then(|login| Ok(start(shared, leading, &origin, startup, &login)?))
         }
     };
     let session = match session {
         Ok(session) => session,
-        Err(error) => return visitor.send_away(&error).await.map(|()| None),
+        Err(Refusal { error, reason }) => {
+            let trace = journal::refused(&journal::stranger(&visitor.arrival), &error, reason);
+            let told = auth::refuse(&mut visitor.socket, &mut visitor.out, &error, trace);
+            return tokio::time::timeout(LAST_WORD, told).await?.map(|()| None);
+        }
     };
     session.handle().set_server(origin.own);
     if origin.is_tls {
@@ -60,6 +65,11 @@ async fn begin(
     if let Want::Start(_) = want {
         encode::authentication(&mut connection.out, &Authentication::Ok);
         connection.greet().await?;
+        let method = match shared.role.config.authentication {
+            config::Authentication::Password => "scram-sha-256",
+            config::Authentication::Trust => "trust",
+        };
+        journal::logged_in(&connection.session, method, origin.is_tls);
     } else {
         connection.go_on().await?;
     }
@@ -71,17 +81,23 @@ async fn log_in(
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
-) -> io::Result<Result<Login, SqlError>> {
+) -> io::Result<Result<Login, Refusal>> {
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut visitor.out, unknown);
     }
     match needs_tls(&visitor.arrival.origin, shared) {
-        Some(error) => Ok(Err(error)),
+        Some(error) => Ok(Err(error.into())),
         None => auth::authenticate(visitor, shared, &leading.sql, startup).await,
     }
 }
 
-fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -> Result<Session, SqlError> {
+fn start(
+    shared: &Shared,
+    leading: &Leading,
+    origin: &Origin,
+    startup: &Startup,
+    login: &Login,
+) -> Result<Session, SqlError> {
     leading.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
     let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
     let mut session = Session::new(SessionStart {
@@ -95,6 +111,10 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
     });
     for (name, value) in Line::of(keepalive(origin.keepalive)).settings() {
         session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
+    }
+    let welcome = shared.welcome.read().clone();
+    for (name, value) in &welcome.defaults {
+        session.settings_mut().set_base(name, value, Source::Server)?;
     }
     session.apply_startup(&login.settings, &startup.settings)?;
     Ok(session)

@@ -59,7 +59,7 @@ impl Connection {
             self.send().await?;
         }
         let Some(image) = self.session.image().as_ref().and_then(image_json) else {
-            return last_word(&mut self.socket, &mut self.out).await.map(|()| None);
+            return last_word(&mut self.socket, &mut self.out, self.session.handle()).await.map(|()| None);
         };
         match self.socket.is_relayed() {
             true => leave(&mut self.socket).await.map(|()| None),
@@ -79,9 +79,10 @@ pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
     tokio::time::timeout(LAST_WORD, said).await?.map(drop)
 }
 
-async fn last_word(socket: &mut Socket, out: &mut Vec<u8>) -> io::Result<()> {
+async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost())).await??;
+    let trace = super::journal::refused(&sql::log::Who::of(session), &lead_lost(), None);
+    tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost(), trace)).await??;
     socket.shutdown().await
 }
 
@@ -92,7 +93,7 @@ pub(super) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &Sessi
     if let Some(lease) = socket.lease.as_ref().filter(|lease| !lease.is_valid())
         && !Box::pin(lease.confirmed()).await
     {
-        Box::pin(last_word(socket, out)).await?;
+        Box::pin(last_word(socket, out, session)).await?;
         return aborted("the lease is over");
     }
     match session.or_terminated(pin!(flush(socket, out))).await {

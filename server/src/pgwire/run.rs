@@ -100,6 +100,7 @@ pub(super) async fn drive(
     let columns = columns.as_deref().unwrap_or(&[]);
     let watch = |every| Watch::begin(socket, every, session.handle().clone());
     let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
+    let _lock_waits = session.watch_lock_waits(portal);
     let mut left = max_rows;
     loop {
         let mut rows = Rows { out, columns, formats: &formats, info: &info, count: 0 };

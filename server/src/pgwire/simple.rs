@@ -16,6 +16,9 @@ impl Connection {
         let Ok(text) = decode::text(self.input.body(frame)) else { return Some(Left::Message) };
         self.session.begin_command();
         let Some(mut portal) = self.session.open_known(text) else { return Some(Left::Message) };
+        if portal.prepared.statement.as_ref().is_some_and(|statement| self.session.logs(statement)) {
+            self.log_statement(frame);
+        }
         if !portal.is_immediate() {
             return Some(Left::Statement(portal));
         }
@@ -30,7 +33,7 @@ impl Connection {
             Some(Ok(step)) => return Some(Left::Commit(step)),
             Some(Err(error)) => {
                 self.take_description_back(before, &error, |own| own.query_text(frame));
-                self.error(&error, portal.text().as_deref());
+                self.error_in(frame, &error, portal.text());
             }
         }
         self.ready();
@@ -42,7 +45,7 @@ impl Connection {
         let (text, before) = (portal.text(), self.mark());
         if let Err(error) = self.run_portal(portal, true).await? {
             self.take_description_back(before, &error, |own| own.query_text(frame));
-            self.error(&error, text.as_deref());
+            self.error_in(frame, &error, text);
         }
         self.sync_and_ready().await
     }
@@ -61,6 +64,9 @@ impl Connection {
                 return Ok(());
             }
         };
+        if statements.iter().any(|statement| self.session.logs(statement)) {
+            self.log_statement(frame);
+        }
         if statements.is_empty() {
             encode::empty_query(&mut self.out);
         }

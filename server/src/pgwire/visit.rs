@@ -6,7 +6,7 @@ use super::listener::Shared;
 use super::relay::{Parting, Relay, Stop};
 use super::socket::Socket;
 use super::tunnel::{Arrival, Want};
-use super::{auth, login};
+use super::{auth, journal, login};
 use crate::role::Serving;
 use cluster::net::Pass;
 use cluster::{NodeId, Term};
@@ -148,7 +148,8 @@ impl Visitor {
     }
 
     pub(super) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
-        tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error)).await?
+        let trace = journal::refused(&journal::stranger(&self.arrival), error, None);
+        tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error, trace)).await?
     }
 
     async fn send_away_silently(mut self) -> io::Result<()> {

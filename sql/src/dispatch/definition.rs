@@ -1,21 +1,33 @@
 //! Statements without a plan: changes of the catalog, sagas' definitions and DO.
 
 use crate::exec::access::{ExecContext, Variables};
+use crate::log::audit::Entry;
 use crate::parse::{self, Body, Definition, Statement};
 use crate::plan::RoutineBody;
 use crate::{Result, ddl, plpgsql, saga};
 
 /// Runs one; its command tag.
 pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+    if let Body::Definition(definition) = &statement.body
+        && let Definition::Do(text) = &**definition
+    {
+        let body = RoutineBody::new(parse::plpgsql::parse(text)?);
+        return plpgsql::call(None, &body, Variables::default(), None, cx).await.map(|_| "DO".into());
+    }
+    let entry = Entry::begin(statement, cx.info);
+    let ran = define(statement, cx).await;
+    if let Some(entry) = entry {
+        cx.txn.audit.add(entry, &ran);
+    }
+    ran
+}
+
+async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
     let Body::Definition(definition) = &statement.body else { return ddl::run(statement, cx).await };
     let tag = match &**definition {
         Definition::CreateSaga(create) => saga::create(create, cx).await.map(|()| "CREATE SAGA")?,
         Definition::DropSaga { name, if_exists } => {
             saga::drop_saga(name, *if_exists, cx).await.map(|()| "DROP SAGA")?
-        }
-        Definition::Do(text) => {
-            let body = RoutineBody::new(parse::plpgsql::parse(text)?);
-            plpgsql::call(None, &body, Variables::default(), None, cx).await.map(|_| "DO")?
         }
         _ => return ddl::run(statement, cx).await,
     };

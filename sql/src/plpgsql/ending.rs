@@ -32,6 +32,7 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
     cx.info.kept.close_since(0);
     let effects = cx.info.effects.end_transaction(ending);
     let ended = cx.txn.begin_next(cx.node, cx.info.database)?;
+    cx.cancel.begin_next_transaction();
     match ending {
         Ending::Commit => {
             let _held_off = cx.cancel.hold_off();

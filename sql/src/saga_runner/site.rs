@@ -239,7 +239,7 @@ fn trouble(error: &SqlError) -> Trouble {
             | SqlState::DATA_CORRUPTED
     );
     if is_unknown {
-        tracing::warn!(%error, "a saga pauses");
+        tracing::warn!(error = &*crate::log::bounded(error.message()), "a saga pauses");
         return Trouble::Lost;
     }
     // Conflicts, want of resources, cancellations and locks pass; what the step itself got wrong does not.

@@ -59,7 +59,8 @@ impl Session {
         if self.txn.phase != Phase::Implicit {
             return true;
         }
-        let reads = self.txn.handle.as_ref().is_none_or(|handle| handle.is_unopened());
+        let reads =
+            self.txn.handle.as_ref().is_none_or(|handle| handle.is_unopened() && handle.audit.is_empty());
         if !reads || self.portals.has_holding() {
             return false;
         }
@@ -166,6 +167,7 @@ impl Session {
     fn end(&mut self) {
         self.txn.phase = Phase::Idle;
         self.txn.undo = None;
+        self.txn.timeout = None;
         self.txn.savepoints.clear();
         self.portals.end_transaction();
     }

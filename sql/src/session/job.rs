@@ -3,8 +3,9 @@
 use super::lifecycle::Session;
 use super::simple::is_alone;
 use crate::exec::access::Steps;
+use crate::log::audit::Outcome;
 use crate::plan::{Plan, PlanKind};
-use crate::shared::Phase;
+use crate::shared::{JobRecord, Phase};
 use crate::{Result, SqlError, jobs};
 use std::pin::pin;
 
@@ -20,8 +21,17 @@ impl Session {
     /// Does what the statement has left: its transaction commits, then its jobs run. A job that fails, or whose
     /// statement is cancelled, takes those behind it along; when the session ends, they go on without it.
     pub(super) async fn finish_steps(&mut self) -> Result<()> {
-        let steps = self.txn.handle.as_mut().map(|handle| std::mem::take(&mut handle.steps));
-        let Some(Steps::Begun(records)) = steps else { return Ok(()) };
+        let Some(handle) = &mut self.txn.handle else { return Ok(()) };
+        let Steps::Begun(records) = std::mem::take(&mut handle.steps) else { return Ok(()) };
+        // The first commit does not decide: a job that fails undoes it.
+        let mut audit = std::mem::take(&mut handle.audit);
+        audit.presume(Outcome::Unknown);
+        let done = self.run_jobs(records).await;
+        audit.settle(Outcome::of_commit(&done));
+        done
+    }
+
+    async fn run_jobs(&mut self, records: Vec<JobRecord>) -> Result<()> {
         let patience = self.settings.live().lock_timeout;
         // Their rows are there as soon as the commit is: so are they.
         let (jobs, pid) = (self.node.jobs.clone(), self.entry.handle.pid);

@@ -257,6 +257,7 @@ impl Session {
     /// The session waits for its client: a cancel from now on comes too late.
     pub fn idle(&mut self) {
         self.entry.handle.cancel.rest();
+        self.follow_transaction_timeout();
         let mut activity = self.entry.handle.activity.lock();
         activity.rest(self.txn.phase);
         let settings = self.settings.live().version;
@@ -276,6 +277,7 @@ impl Session {
         if self.txn.phase == Phase::Idle {
             self.begin_transaction(Phase::Implicit);
         }
+        self.follow_transaction_timeout();
     }
 
     /// Lets others see the text that runs.

@@ -4,6 +4,7 @@
 //! This is the state alone: `lifecycle` moves the store's transaction along with it.
 
 use super::deferred::DeferredList;
+use super::watch::Watcher;
 use crate::exec::access::{Savepoint, TxnHandle};
 use crate::info::identity::Modes;
 use crate::parse::Isolation;
@@ -36,6 +37,8 @@ pub struct SessionTxn {
     pub(super) has_queried: bool,
     /// AS OF SYSTEM TIME.
     pub(super) reads_past: bool,
+    /// Ends the session after `transaction_timeout`.
+    pub(super) timeout: Option<Watcher>,
 }
 
 impl Default for SessionTxn {
@@ -50,6 +53,7 @@ impl Default for SessionTxn {
             start: 0,
             has_queried: false,
             reads_past: false,
+            timeout: None,
         }
     }
 }

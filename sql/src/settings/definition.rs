@@ -32,13 +32,14 @@ const DEFAULTS: [(&str, &str); 18] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
 /// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
-const ACTING: [&str; 33] = [
+const ACTING: [&str; 42] = [
     "application_name",
     "bytea_output",
     "client_connection_check_interval",
     "client_encoding",
     "client_min_messages",
     "DateStyle",
+    "deadlock_timeout",
     "default_text_search_config",
     "default_transaction_deferrable",
     "default_transaction_isolation",
@@ -48,6 +49,13 @@ const ACTING: [&str; 33] = [
     "idle_session_timeout",
     "IntervalStyle",
     "lock_timeout",
+    "log_connections",
+    "log_disconnections",
+    "log_duration",
+    "log_lock_waits",
+    "log_min_duration_statement",
+    "log_min_error_statement",
+    "log_statement",
     "role",
     "row_security",
     "search_path",
@@ -64,6 +72,7 @@ const ACTING: [&str; 33] = [
     "transaction_deferrable",
     "transaction_isolation",
     "transaction_read_only",
+    "transaction_timeout",
     "xmlbinary",
     "xmloption",
 ];

@@ -1,6 +1,7 @@
 //! The typed picture of the settings that the server itself reads.
 
 use super::definition::Definition;
+use super::log::Logging;
 use crate::parse::Isolation;
 use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
@@ -16,6 +17,7 @@ pub struct Live {
     pub lock_timeout: Option<Duration>,
     pub idle_in_transaction_session_timeout: Option<Duration>,
     pub idle_session_timeout: Option<Duration>,
+    pub transaction_timeout: Option<Duration>,
     /// How often a client is looked for while its statement runs.
     pub client_connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
@@ -30,6 +32,7 @@ pub struct Live {
     pub read_from: ReadFrom,
     /// `None`: every statement sees every commit.
     pub max_staleness: Option<Duration>,
+    pub log: Logging,
     /// Counts changes of anything here, so that pictures derived from it know when they are old.
     pub version: u64,
 }
@@ -87,6 +90,7 @@ impl Default for Live {
             lock_timeout: None,
             idle_in_transaction_session_timeout: None,
             idle_session_timeout: None,
+            transaction_timeout: None,
             client_connection_check_interval: None,
             keepalive: Keepalive::default(),
             default_isolation: Isolation::ReadCommitted,
@@ -97,6 +101,7 @@ impl Default for Live {
             conforming_strings: true,
             read_from: ReadFrom::Leader,
             max_staleness: None,
+            log: Logging::default(),
             version: 0,
         }
     }
@@ -133,6 +138,7 @@ impl Live {
             "lock_timeout" => self.lock_timeout = millis(value),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_session_timeout = millis(value),
             "idle_session_timeout" => self.idle_session_timeout = millis(value),
+            "transaction_timeout" => self.transaction_timeout = millis(value),
             "client_connection_check_interval" => self.client_connection_check_interval = millis(value),
             "tcp_keepalives_idle" => self.keepalive.idle = value.parse().unwrap_or(0),
             "tcp_keepalives_interval" => self.keepalive.interval = value.parse().unwrap_or(0),
@@ -152,7 +158,7 @@ impl Live {
             "search_path" => self.search_path = split_identifiers(value).unwrap_or_default(),
             "standard_conforming_strings" => self.conforming_strings = value == "on",
             "client_min_messages" => self.notice_level = notice_level(value),
-            _ => {}
+            name => self.log.apply(name, value),
         }
     }
 

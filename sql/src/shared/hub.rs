@@ -16,6 +16,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::task::Poll;
+use std::time::Duration;
 use tokio::sync::Notify;
 
 /// Notifications a session may have waiting; PostgreSQL's queue holds 8 GB for all sessions.
@@ -33,6 +34,8 @@ pub struct SessionHandle {
     idle: AtomicWaker,
     push: AtomicBool,
     terminated: AtomicBool,
+    /// It is `transaction_timeout` that has terminated it.
+    timed_out: AtomicBool,
     has_mail: AtomicBool,
     /// Changed under the lock of `Sessions::table`.
     is_listening: AtomicBool,
@@ -51,6 +54,7 @@ impl SessionHandle {
             idle: AtomicWaker::new(),
             push: AtomicBool::new(false),
             terminated: AtomicBool::new(false),
+            timed_out: AtomicBool::new(false),
             has_mail: AtomicBool::new(false),
             is_listening: AtomicBool::new(false),
             inbox: Mutex::default(),
@@ -84,6 +88,21 @@ impl SessionHandle {
         self.terminated.store(true, Ordering::Release);
         self.interrupt(CancelReason::Shutdown);
         self.push();
+    }
+
+    /// As `terminate`, because its transaction has taken too long.
+    pub(crate) fn time_out(&self) {
+        self.timed_out.store(true, Ordering::Release);
+        self.terminate();
+    }
+
+    pub fn has_timed_out(&self) -> bool {
+        self.timed_out.load(Ordering::Acquire)
+    }
+
+    /// How long it has been on this node.
+    pub fn age(&self) -> Duration {
+        Duration::from_micros(u64::try_from(now() - self.activity.lock().backend_start).unwrap_or_default())
     }
 
     /// The client's end is closed: what runs for it ends, and the session with it.
@@ -469,6 +488,12 @@ pub struct SessionEntry {
     pub handle: Arc<SessionHandle>,
     /// Of its client, if it has one.
     rank: Option<Rank>,
+}
+
+impl SessionEntry {
+    pub(crate) fn has_client(&self) -> bool {
+        self.rank.is_some()
+    }
 }
 
 impl Drop for SessionEntry {

@@ -10,6 +10,7 @@
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `definition`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
+//! - `secrets`: statements as a log may show them.
 //! - `words`: the small enums that statements and the catalog have in common.
 //!
 //! A `Statement` is classified once, here: what the binder binds, what changes the catalog, what the
@@ -36,6 +37,7 @@ mod past;
 mod place;
 pub mod plpgsql;
 pub mod rewrite;
+pub mod secrets;
 mod session;
 mod shape;
 mod split;

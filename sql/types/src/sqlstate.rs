@@ -1,5 +1,5 @@
 //! The table of SQLSTATEs: the five characters of a code stand here and nowhere else.
-//! Source: PostgreSQL 15, appendix A.
+//! Source: PostgreSQL 15, appendix A, and 25P04 of PostgreSQL 17.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -154,6 +154,7 @@ table! {
     NO_ACTIVE_SQL_TRANSACTION = "25P01",
     IN_FAILED_SQL_TRANSACTION = "25P02",
     IDLE_IN_TRANSACTION_SESSION_TIMEOUT = "25P03",
+    TRANSACTION_TIMEOUT = "25P04",
     INVALID_SQL_STATEMENT_NAME = "26000",
     TRIGGERED_DATA_CHANGE_VIOLATION = "27000",
     INVALID_AUTHORIZATION_SPECIFICATION = "28000",

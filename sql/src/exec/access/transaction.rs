@@ -5,6 +5,7 @@ use super::large_object::{OpenObjects, Since};
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
 use crate::info::locks::SessionLocks;
+use crate::log::audit::{Audit, Outcome};
 use crate::node::{Published, SqlNode};
 use crate::plan::TableUse;
 use crate::shared::{JobRecord, RunningXid, XidStatus};
@@ -52,6 +53,7 @@ pub struct TxnHandle {
     locks: Arc<SessionLocks>,
     pub(crate) steps: Steps,
     pub(crate) large_objects: OpenObjects,
+    pub(crate) audit: Audit,
 }
 
 /// A place to roll back to.
@@ -65,6 +67,7 @@ pub struct Savepoint {
     /// Among the session's advisory locks.
     locks: usize,
     large_objects: Since,
+    audit: usize,
 }
 
 /// What a statement sees, while statements of functions and triggers run inside of it.
@@ -91,6 +94,7 @@ impl TxnHandle {
             locks,
             steps: Steps::One,
             large_objects: OpenObjects::default(),
+            audit: Audit::default(),
         }
     }
 
@@ -281,6 +285,7 @@ impl TxnHandle {
             locked: self.locked.len(),
             locks: self.locks.mark(),
             large_objects: self.large_objects.now(),
+            audit: self.audit.mark(),
         }
     }
 
@@ -302,6 +307,7 @@ impl TxnHandle {
         self.locked.truncate(savepoint.locked);
         self.locks.rollback_to(savepoint.locks);
         self.large_objects.rollback_to(savepoint.large_objects);
+        self.audit.rollback_to(savepoint.audit);
         match &mut self.open {
             Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),
@@ -346,7 +352,11 @@ impl TxnHandle {
         node: &Arc<SqlNode>,
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
-        let Some(txn) = self.open.take() else { return Ok(then()) };
+        let Some(txn) = self.open.take() else {
+            self.audit.settle(Outcome::Committed);
+            return Ok(then());
+        };
+        self.audit.presume(Outcome::Unknown);
         let node = node.clone();
         let commit = async move {
             let committed = match self.catalog.changes() {
@@ -361,7 +371,9 @@ impl TxnHandle {
                 });
             }
             let role = self.locks.identity.role();
-            committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role))?;
+            let committed = committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
+            self.audit.settle(Outcome::of_commit(&committed));
+            committed?;
             // Who is told of the commit finds its locks free.
             drop(self);
             Ok(then())

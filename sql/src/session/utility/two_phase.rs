@@ -2,6 +2,7 @@
 
 use super::{Outcome, done};
 use crate::catalog::PREPARED_SERIALIZABLE;
+use crate::log::audit;
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
 use crate::session::run;
@@ -32,7 +33,8 @@ impl Session {
         }
         let info = self.info()?;
         self.ensure_handle()?;
-        let handle = self.txn.handle.take().expect("ensured above");
+        let mut handle = self.txn.handle.take().expect("ensured above");
+        let mut audited = std::mem::take(&mut handle.audit);
         let (txn, xid) = handle.into_transaction(&self.node);
         let prepared = PreparedInfo {
             gid: gid.to_owned(),
@@ -46,7 +48,12 @@ impl Session {
             if txn.isolation() == Isolation::Serializable {
                 node.options.requirements.require(&PREPARED_SERIALIZABLE)?;
             }
-            node.prepared.prepare(&node.db, prepared, txn, xid).await
+            let prepared = node.prepared.prepare(&node.db, prepared, txn, xid).await;
+            audited.settle(match audit::Outcome::of_commit(&prepared) {
+                audit::Outcome::Committed => audit::Outcome::Prepared,
+                other => other,
+            });
+            prepared
         };
         let outcome = ToTheEnd::new(prepare).await;
         match outcome {

@@ -1,0 +1,126 @@
+//! The log's lines about who came and went, and about every error that a client is told.
+
+use super::tunnel::{Arrival, Want};
+use crate::telemetry::errors;
+use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
+use sql::parse::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
+use sql::session::Session;
+use sql::settings::ErrorLevel;
+use sql::{SqlError, SqlState, session_line};
+use std::borrow::Cow;
+use std::fmt;
+
+/// What an error's line and its message to the client have in common. Random, so that nodes need not agree on it.
+#[derive(Clone, Copy)]
+pub(super) struct Trace(u64);
+
+impl Trace {
+    /// Counts the error, too.
+    fn of(error: &SqlError) -> Trace {
+        errors::count(error.code());
+        Trace(rand::random())
+    }
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "trace-{:016x}", self.0)
+    }
+}
+
+/// A client without a session, by the names that it gives.
+pub(super) fn stranger(arrival: &Arrival) -> Who {
+    let who = Who { client: Some(arrival.origin.peer), ..Who::default() };
+    let Want::Start(startup) = &arrival.want else { return who };
+    let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
+    Who {
+        user: Some(bounded_name(&startup.user)),
+        database: Some(bounded_name(&startup.database)),
+        application: application.map(|(_, name)| bounded_name(name)),
+        ..who
+    }
+}
+
+/// A client is not let in, or is sent away because its node or the leader goes. `reason` is what it is not told.
+pub(super) fn refused(who: &Who, error: &SqlError, reason: Option<&str>) -> Trace {
+    let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
+    let what =
+        if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
+    session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason, "{what}");
+    trace
+}
+
+pub(super) fn logged_in(session: &Session, method: &str, tls: bool) {
+    if session.settings().live().log.connections {
+        session_line!(CONNECTION, INFO, &Who::of(session.handle()), method, tls, "connection authorized");
+    }
+}
+
+/// `is_moving`: the lease goes, and the session with it if it can.
+pub(super) fn left(session: &Session, is_moving: bool) {
+    if session.settings().live().log.disconnections {
+        let what = if is_moving { "session leaves this node" } else { "disconnection" };
+        let session_ms = millis(session.handle().age());
+        session_line!(CONNECTION, INFO, &Who::of(session.handle()), session_ms, "{what}");
+    }
+}
+
+/// A session's error, and the query string that it came from.
+pub(super) fn failed(session: &Session, level: ErrorLevel, error: &SqlError, text: Option<&str>) -> Trace {
+    let (trace, who, code) = (Trace::of(error), Who::of(session.handle()), error.code());
+    let said = Said::of(error, text);
+    let statement = said.statement.filter(|_| level >= session.settings().live().log.statement_from);
+    let texts =
+        [Some(&*said.message), said.detail, said.context, statement.as_deref()].map(|it| it.map(bounded));
+    let [error, detail, context, statement] = texts.each_ref().map(Option::as_deref);
+    let what = if level == ErrorLevel::Error { "statement failed" } else { "session ended" };
+    let sqlstate = code.code();
+    if is_of_class(code, &[SqlState::INTERNAL_ERROR, SqlState::SYSTEM_ERROR]) {
+        session_line!(STATEMENT, ERROR, &who, sqlstate, %trace, error, detail, context, statement, "{what}");
+    } else {
+        session_line!(STATEMENT, WARN, &who, sqlstate, %trace, error, detail, context, statement, "{what}");
+    }
+    trace
+}
+
+fn is_of_class(code: SqlState, others: &[SqlState]) -> bool {
+    others.iter().any(|other| other.class() == code.class())
+}
+
+/// What the log may repeat of an error: no secrets, and no values of parameters.
+struct Said<'e> {
+    message: Cow<'e, str>,
+    detail: Option<&'e str>,
+    context: Option<&'e str>,
+    statement: Option<Cow<'e, str>>,
+}
+
+impl<'e> Said<'e> {
+    fn of(error: &'e SqlError, text: Option<&'e str>) -> Said<'e> {
+        let (fields, code) = (error.fields(), error.code());
+        let (detail, context) = (fields.detail.as_deref(), fields.context.as_deref());
+        let least = |statement| Said {
+            message: without_quoted(error.message()),
+            detail: None,
+            context: None,
+            statement,
+        };
+        // The statements of functions stand in the context, or as the inner text.
+        let inner = fields.inner.as_ref().map(|(_, text)| text.as_str());
+        if [context, inner].into_iter().flatten().any(may_hold_secret) {
+            return least(text.map(|text| without_strings(text).into()));
+        }
+        // The commit at Sync has no text, and may have been given any.
+        let has_parameters = text.is_none_or(|text| text.contains("$1"));
+        let statement = text.map(shown_text);
+        if text.is_some_and(may_hold_secret)
+            || (has_parameters && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
+        {
+            return least(statement);
+        }
+        let shows_row =
+            is_of_class(code, &[SqlState::UNIQUE_VIOLATION, SqlState::WITH_CHECK_OPTION_VIOLATION]);
+        let detail = detail.filter(|_| !(has_parameters && shows_row));
+        Said { message: error.message().into(), detail, context, statement }
+    }
+}

@@ -1,0 +1,52 @@
+//! A log that takes nothing holds nobody up.
+
+use crate::process::harness::{PATIENCE, Server, binary, value};
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::Command;
+
+/// A server whose standard error is that file, and which has had more to say than can wait.
+async fn flooded(dir: &Path, log: &Path) -> Server {
+    let mut command = Command::new("sh");
+    command.args(["-c", "exec \"$0\" \"$@\" 2<>\"$LOG\""]).arg(binary()).env("LOG", log);
+    let server = Server::start_by(command, &dir.join("data"), &["--insecure", "--set", "log_statement=all"]);
+    let (client, long) = (server.client().await, format!("SELECT 1 -- {}", "x".repeat(8000)));
+    for _ in 0..700 {
+        assert_eq!(value(&client, &long).await, "1");
+    }
+    value(&client, "CREATE ROLE late").await;
+    while server.page("/metrics").contains("phantomdb_stderr_dropped_lines_total 0\n") {
+        tokio::task::yield_now().await;
+    }
+    server
+}
+
+fn pipe(dir: &Path) -> std::path::PathBuf {
+    let pipe = dir.join("pipe");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    pipe
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_serves_and_stops_with_a_log_that_is_full_or_unread() {
+    for is_full in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = if is_full { "/dev/full".into() } else { pipe(dir.path()) };
+        tokio::time::timeout(PATIENCE, flooded(dir.path(), &log)).await.unwrap().stop();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_that_comes_late_gets_the_audit_and_is_told_of_the_loss() {
+    let dir = tempfile::tempdir().unwrap();
+    let pipe = pipe(dir.path());
+    let server = tokio::time::timeout(PATIENCE, flooded(dir.path(), &pipe)).await.unwrap();
+    let lines = BufReader::new(std::fs::File::open(&pipe).unwrap()).lines();
+    let reader = std::thread::spawn(|| lines.map(Result::unwrap).collect::<Vec<_>>());
+    server.stop();
+    let lines = reader.join().unwrap();
+    assert!(lines.iter().any(|line| line.contains(" audit: ") && line.contains("CREATE ROLE late")));
+    let told = lines.iter().rfind(|line| line.contains("lines of the log were dropped")).unwrap();
+    let dropped: usize = told.rsplit_once("total=").unwrap().1.parse().unwrap();
+    assert_eq!(lines.iter().filter(|line| line.contains(" statement: ")).count() + dropped, 701);
+}

@@ -1,0 +1,63 @@
+//! What a front end asks in order to log statements.
+
+use super::lifecycle::Session;
+use crate::parse::{Body, Definition, SessionStatement, Statement};
+use crate::settings::Statements;
+use sqlparser::ast::{SetExpr, Statement as Ast};
+
+impl Session {
+    /// Whether `log_statement` asks for the statement.
+    pub fn logs(&self, statement: &Statement) -> bool {
+        let asked = self.settings.live().log.statements;
+        asked != Statements::None && asked >= self.least_to_log(statement)
+    }
+
+    /// The statement that Parse or PREPARE has given this name.
+    pub fn statement_named(&self, name: &str) -> Option<&Statement> {
+        self.statements.get(name).ok()?.statement.as_ref()
+    }
+
+    /// The statement of a portal.
+    pub fn statement_of_portal(&self, name: &str) -> Option<&Statement> {
+        self.portals.get(name).ok()?.prepared.statement.as_ref()
+    }
+
+    /// As PostgreSQL classifies: by the statement itself, whatever its functions and CTEs do.
+    fn least_to_log(&self, statement: &Statement) -> Statements {
+        match &statement.body {
+            Body::Bindable(tree) if changes_rows(tree) => Statements::Mod,
+            Body::Ddl(tree) if matches!(**tree, Ast::Truncate(_)) => Statements::Mod,
+            Body::Definition(it) if matches!(**it, Definition::Do(_) | Definition::Reindex { .. }) => {
+                Statements::All
+            }
+            Body::Ddl(_) | Body::Definition(_) | Body::Access(_) => Statements::Ddl,
+            Body::Copy(copy) if copy.from => Statements::Mod,
+            Body::Explain(explain) if explain.analyze => self.least_to_log(&explain.statement),
+            Body::Session(session) => match &**session {
+                SessionStatement::Prepare { statement, .. } => self.least_to_log(statement),
+                SessionStatement::Execute { name, .. } => {
+                    // Parse can prepare an EXECUTE, even one of itself: only what can run is looked at.
+                    let runs =
+                        |named: &&Statement| !matches!(named.body, Body::Session(_) | Body::Explain(_));
+                    self.statement_named(name)
+                        .filter(runs)
+                        .map_or(Statements::All, |it| self.least_to_log(it))
+                }
+                _ => Statements::All,
+            },
+            Body::Bindable(_) | Body::Copy(_) | Body::Explain(_) => Statements::All,
+        }
+    }
+}
+
+fn changes_rows(tree: &Ast) -> bool {
+    match tree {
+        Ast::Query(query) => {
+            matches!(
+                *query.body,
+                SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)
+            )
+        }
+        other => matches!(other, Ast::Insert(_) | Ast::Update(_) | Ast::Delete(_) | Ast::Merge(_)),
+    }
+}

@@ -1,0 +1,144 @@
+//! Statements and messages as a log may show them.
+//!
+//! Where a secret stands in a text cannot be told: a DO block may build `ALTER ROLE … PASSWORD` from a variable, and a statement
+//! that does not parse may have it anywhere. So a text that speaks of passwords, roles or sagas loses all its strings and comments,
+//! and one that also does not parse loses all but its first words.
+
+use crate::lexer::{end_of, offset_of, tokens_with_names};
+use crate::{Body, Statement, parse};
+use std::borrow::Cow;
+
+const HIDDEN: &str = "***";
+/// Bytes of the longest text that is parsed once more for the log.
+const LONGEST_PARSED: usize = 64 << 10;
+/// Words that are shown of a text that does not parse: `ALTER ROLE name`.
+const FIRST_WORDS: usize = 3;
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+fn is_one_of(word: &str, all: &[&str]) -> bool {
+    all.iter().any(|one| word.eq_ignore_ascii_case(one))
+}
+
+/// Also as a part of a name: `password_hash`, `saga_start`.
+fn names_secret(text: &str) -> bool {
+    let has = |part: &[u8]| text.as_bytes().windows(part.len()).any(|some| some.eq_ignore_ascii_case(part));
+    has(b"password") || has(b"http_post") || words(text).any(|word| word.eq_ignore_ascii_case("saga"))
+}
+
+/// The word PASSWORD may be misspelt there, or put together from pieces.
+fn defines_role(text: &str) -> bool {
+    let mut pairs = words(text).zip(words(text).skip(1));
+    pairs.any(|(verb, noun)| {
+        is_one_of(verb, &["create", "alter"]) && is_one_of(noun, &["role", "user", "group"])
+    })
+}
+
+/// Whether a text, and what an error says about it, may hold a secret.
+pub fn may_hold_secret(text: &str) -> bool {
+    names_secret(text) || defines_role(text)
+}
+
+/// A query string, which may have any fault.
+pub fn shown_text(text: &str) -> Cow<'_, str> {
+    if may_hold_secret(text) { each_statement(text, shown_statement).into() } else { text.into() }
+}
+
+/// A query string that gives a secret to a function, whatever it says itself.
+pub fn without_strings(text: &str) -> String {
+    each_statement(text, |statement| written_anew(&statement.text[statement.range.clone()], Strings::Hidden))
+}
+
+fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
+    match (text.len() <= LONGEST_PARSED).then(|| parse(text)) {
+        Some(Ok(statements)) => statements.iter().map(show).collect::<Vec<_>>().join("; "),
+        _ => first_words(text),
+    }
+}
+
+/// One statement, without its comments and with single blanks.
+pub fn shown_statement(statement: &Statement) -> String {
+    let text = &statement.text[statement.range.clone()];
+    let hides = names_secret(text) || (defines_role(text) && !matches!(statement.body, Body::Access(_)));
+    written_anew(text, if hides { Strings::Hidden } else { Strings::Shown })
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Strings {
+    Shown,
+    Hidden,
+}
+
+fn written_anew(text: &str, strings: Strings) -> String {
+    let Ok(tokens) = tokens_with_names(text) else { return first_words(text) };
+    let (mut shown, mut last_end) = (String::new(), 0);
+    for (start, end) in tokens.iter().filter_map(|token| offset_of(token.span).zip(end_of(token.span))) {
+        let written = text.get(start.max(last_end)..end).unwrap_or_default();
+        if start > last_end && !shown.is_empty() {
+            shown.push(' ');
+        }
+        let is_string = written.ends_with('\'') || (written.starts_with('$') && written.ends_with('$'));
+        match is_string && strings == Strings::Hidden {
+            true => shown.extend(["'", HIDDEN, "'"]),
+            false => shown.push_str(written),
+        }
+        last_end = end;
+    }
+    shown
+}
+
+fn first_words(text: &str) -> String {
+    let is_plain = |word: &&str| {
+        word.chars().all(|c| c.is_alphanumeric() || c == '_') && !word.to_lowercase().contains("passw")
+    };
+    let first = text.split_whitespace().take(FIRST_WORDS).take_while(is_plain);
+    first.chain([HIDDEN]).collect::<Vec<_>>().join(" ")
+}
+
+/// An error's message without what it quotes.
+pub fn without_quoted(message: &str) -> Cow<'_, str> {
+    const QUOTES: [char; 2] = ['"', '\''];
+    let Some((before, rest)) = message.split_once(QUOTES) else { return message.into() };
+    // A single quote may be part of the quoted text, and so end nothing.
+    let is_closed = message[before.len()..].starts_with('"');
+    let after = rest.rsplit_once('"').filter(|_| is_closed).map_or("", |(_, after)| after);
+    format!("{before}\"{HIDDEN}\"{after}").into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_left_out_and_other_texts_stay() {
+        for (text, shown) in [
+            ("SELECT 'a' -- b", "SELECT 'a' -- b"),
+            ("CREATE ROLE a PASSWORD 'x' SUPERUSER", "CREATE ROLE a PASSWORD '***' SUPERUSER"),
+            ("alter user a password $q$x$q$; select 'y'", "alter user a password '***'; select 'y'"),
+            ("ALTER ROLE a PASSWORD /* old: x */ E'x\\'y'\n'z'", "ALTER ROLE a PASSWORD '***'"),
+            ("ALTER ROLE a SET work_mem = '1MB'", "ALTER ROLE a SET work_mem = '1MB'"),
+            ("DO $$ BEGIN CREATE ROLE a PASWORD 'x'; END $$", "DO '***'"),
+            ("ALTER ROLE a PASSWORD x", "ALTER ROLE a ***"),
+            ("ALTER ROLE a PASSWORD 'it's x'", "ALTER ROLE a ***"),
+            ("CREATE USER a IDENTIFIED BY \"x\"", "CREATE USER a ***"),
+            ("password x", "***"),
+            ("SELECT saga_start('pay', ROW('x'))", "SELECT saga_start('***', ROW('***'))"),
+        ] {
+            assert_eq!(shown_text(text), shown);
+        }
+    }
+
+    #[test]
+    fn messages_lose_what_they_quote() {
+        for (message, shown) in [
+            ("permission denied", "permission denied"),
+            ("role \"a\" already exists", "role \"***\" already exists"),
+            ("syntax error at or near \"'x\"y'\"", "syntax error at or near \"***\""),
+            ("cannot use 'x\"y", "cannot use \"***\""),
+        ] {
+            assert_eq!(without_quoted(message), shown);
+        }
+    }
+}
