@@ -26,6 +26,10 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Make a stopped node a cluster of its own, after the others are lost
     Recover(Recover),
+    /// Print the script that completes commands and options in a shell
+    Completions { shell: clap_complete::Shell },
+    /// Write the man pages into a directory
+    ManPages { dir: PathBuf },
     /// Print the version
     Version,
 }

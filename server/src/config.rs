@@ -1,11 +1,13 @@
 //! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value. `cluster` has the
-//! part that a node needs to be one of several.
+//! part that a node needs to be one of several, `password` the first password.
 
 mod cluster;
 mod defaults;
+mod password;
 
 pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
+pub use self::password::Password;
 use crate::machine;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -86,6 +88,12 @@ pub struct Options {
     /// Time limit for logging in: a time with unit (s, min) [default: 1min]
     #[arg(long, env = "PHANTOMDB_AUTHENTICATION_TIMEOUT", value_name = "TIME")]
     pub authentication_timeout: Option<String>,
+    /// File that holds the first password of postgres, used while no superuser has one [default: the node makes one]
+    #[arg(long, env = "PHANTOMDB_PASSWORD_FILE", value_name = "FILE")]
+    pub password_file: Option<PathBuf>,
+    /// That password itself; give it as the variable, since other users of the machine can see options
+    #[arg(long, env = "PHANTOMDB_PASSWORD", value_name = "TEXT", hide_env_values = true)]
+    pub password: Option<Password>,
     /// No TLS and no passwords; loopback addresses only, unless --insecure-anywhere
     #[arg(long, env = "PHANTOMDB_INSECURE", num_args = 0..=1, default_missing_value = "true")]
     pub insecure: Option<bool>,
@@ -114,7 +122,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 24] = [
+const KEYS: [&str; 26] = [
     "data-dir",
     "sql-addr",
     "http-addr",
@@ -132,6 +140,8 @@ const KEYS: [&str; 24] = [
     "max-connections",
     "superuser-reserved-connections",
     "authentication-timeout",
+    "password-file",
+    "password",
     "insecure",
     "insecure-anywhere",
     "tls-cert",
@@ -175,6 +185,8 @@ pub struct Config {
     /// Time that a client has to log in.
     pub authentication_timeout: Duration,
     pub authentication: Authentication,
+    /// For `postgres`, while no superuser has one; `None`: the node makes one.
+    pub first_password: Option<Password>,
     /// Certificate chain and key given by the user.
     pub tls_files: Option<(PathBuf, PathBuf)>,
     pub log_format: LogFormat,
@@ -227,6 +239,8 @@ impl Options {
                 .superuser_reserved_connections
                 .or(file.superuser_reserved_connections),
             authentication_timeout: self.authentication_timeout.or(file.authentication_timeout),
+            password_file: self.password_file.or(file.password_file),
+            password: self.password.or(file.password),
             insecure: self.insecure.or(file.insecure),
             insecure_anywhere: self.insecure_anywhere.or(file.insecure_anywhere),
             tls_cert: self.tls_cert.or(file.tls_cert),
@@ -240,6 +254,7 @@ impl Options {
 
     fn check(self) -> Result<Config, ConfigError> {
         let cluster = ClusterConfig::of(&self)?;
+        let first_password = Password::of(&self)?;
         let sql_addr = address("sql-addr", self.sql_addr.as_deref().unwrap_or("127.0.0.1:5432"))?;
         let http_addr = address("http-addr", self.http_addr.as_deref().unwrap_or("127.0.0.1:8080"))?;
         let insecure = self.insecure.unwrap_or(false);
@@ -281,6 +296,7 @@ impl Options {
                 self.authentication_timeout.as_deref().unwrap_or("1min"),
             )?,
             authentication: if insecure { Authentication::Trust } else { Authentication::Password },
+            first_password,
             tls_files,
             log_format: self.log_format.unwrap_or_default(),
             log: self.log.unwrap_or_else(|| "info".to_owned()),

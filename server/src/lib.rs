@@ -1,7 +1,8 @@
 //! The outside of PhantomDB: the PostgreSQL wire protocol, HTTP, the command line, configuration.
 //!
 //! - `caller`: what steps of sagas say to other systems.
-//! - `cli`: the command line. `config`: flags over environment over a TOML file over defaults, as one checked value.
+//! - `cli`: the command line, `manual`: its completions and man pages.
+//! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: who gets its open files.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
@@ -20,6 +21,7 @@ mod descriptors;
 mod http;
 mod inside;
 pub mod machine;
+pub mod manual;
 mod metrics;
 mod node;
 pub mod operate;

@@ -4,7 +4,8 @@ use clap::Parser;
 use server::cli::{Cli, Command, Demo};
 use server::config::Options;
 use server::start::{self, StartError};
-use server::{machine, operate, recover};
+use server::{machine, manual, operate, recover};
+use std::io::Write;
 use std::process::ExitCode;
 
 #[global_allocator]
@@ -21,20 +22,23 @@ fn main() -> ExitCode {
         Command::Node(command) => block_on(operate::node(command)),
         Command::Cluster(command) => block_on(operate::cluster(command)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),
-        Command::Version => {
-            use std::io::Write;
-            let line = concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n");
-            std::io::stdout().write_all(line.as_bytes()).map_err(|error| error.to_string())
-        }
+        Command::Completions { shell } => print(&manual::completions(shell)),
+        Command::ManPages { dir } => manual::write_pages(&dir),
+        Command::Version => print(
+            concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n").as_bytes(),
+        ),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(message) => {
-            use std::io::Write;
             let _ = writeln!(std::io::stderr(), "phantomdb: {message}");
             ExitCode::FAILURE
         }
     }
+}
+
+fn print(text: &[u8]) -> Result<(), String> {
+    std::io::stdout().write_all(text).map_err(|error| error.to_string())
 }
 
 fn start(options: Options) -> Result<(), String> {

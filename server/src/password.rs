@@ -1,10 +1,12 @@
-//! The password of `postgres`, made by the first start that asks clients for one.
+//! The password of `postgres`, given to or made by the first start that asks clients for one.
 
+use crate::config::Config;
 use crate::inside::Inside;
 use crate::tls::write_private;
 use sql::node::SqlNode;
 use sql::shared::Sessions;
 use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,28 +15,54 @@ const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const LENGTH: usize = 24;
 const FILE: &str = "postgres-password";
 
-/// Makes a password when no superuser has one, so that nobody could manage the server: on the first start, after one that
-/// was interrupted, after a time without passwords. It is in its file before it holds, so a crash cannot lose it.
+/// Sets a password when no superuser has one, so that nobody could manage the server: on the first start, after one that
+/// was interrupted, after a time without passwords. Returns it if it was not given but made: then it is in its file before it
+/// holds, so a crash cannot lose it.
 pub(crate) async fn ensure(
     node: &Arc<SqlNode>,
     sessions: &Arc<Sessions>,
-    data_dir: &Path,
+    config: &Config,
 ) -> Result<Option<String>, String> {
     let failed = |error| format!("the password of the first superuser: {error}");
     let mut inside = Inside::open(node, sessions).map_err(failed)?;
     let known = "SELECT FROM pg_authid WHERE rolsuper AND rolcanlogin AND rolpassword IS NOT NULL LIMIT 1";
     if inside.execute(known).await.map_err(failed)? > 0 {
+        if config.first_password.is_some() {
+            tracing::info!("the given password is not used: a superuser has one already");
+        }
         return Ok(None);
     }
-    let password = make();
-    keep(data_dir, &password)?;
-    inside.execute(&format!("ALTER ROLE CURRENT_USER PASSWORD '{password}'")).await.map_err(failed)?;
-    Ok(Some(password))
+    let password = match &config.first_password {
+        Some(given) => {
+            forget(&config.data_dir)?;
+            given.text().to_owned()
+        }
+        None => {
+            let made = make();
+            keep(&config.data_dir, &made)?;
+            made
+        }
+    };
+    // A verifier needs no escapes, and keeps the password out of whatever shows statements.
+    let verifier = postgres_protocol::password::scram_sha_256(password.as_bytes());
+    inside.execute(&format!("ALTER ROLE CURRENT_USER PASSWORD '{verifier}'")).await.map_err(failed)?;
+    Ok(config.first_password.is_none().then_some(password))
 }
 
 fn make() -> String {
     let random: [u8; LENGTH] = rand::random();
     random.iter().map(|b| char::from(ALPHABET[usize::from(b % 32)])).collect()
+}
+
+/// Removes the file of one that an earlier start has made, and that does not hold.
+fn forget(data_dir: &Path) -> Result<(), String> {
+    let file = data_dir.join(FILE);
+    match fs::remove_file(&file) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(format!("cannot remove {}: {error}", file.display()))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Puts it into its file, durably and at once.

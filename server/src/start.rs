@@ -1,4 +1,4 @@
-//! `phantomdb start`: the node, its ports, the status block, and the drain at the end.
+//! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
 
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
@@ -10,7 +10,8 @@ use crate::{demo, machine, reload, telemetry};
 use cluster::net::Gate;
 use cluster::net::{Host, Link};
 use parking_lot::RwLock;
-use std::net::SocketAddr;
+use sd_notify::NotifyState;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -145,7 +146,7 @@ impl Server {
             self.sql_addr,
             self.http_addr,
             config.data_dir.display(),
-            self.sql_addr,
+            reachable(self.sql_addr),
         );
         if let Some(net) = &self.shared.role.node.net {
             let (id, cluster) = (net.identity().id().0, net.identity().cluster());
@@ -158,6 +159,15 @@ impl Server {
             (_, None) => {}
         }
         text
+    }
+}
+
+/// Where a client on this machine finds a port that listens at `address`.
+pub(crate) fn reachable(address: SocketAddr) -> SocketAddr {
+    match address.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => (Ipv4Addr::LOCALHOST, address.port()).into(),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv6Addr::LOCALHOST, address.port()).into(),
+        _ => address,
     }
 }
 
@@ -266,6 +276,8 @@ async fn run_with(
     let serve = async {
         let more = prepare(&server).await?;
         print(&(server.status_block() + &more));
+        // A member does not wait for a leader: the machines of the others may be started only after this one.
+        notify(&[NotifyState::Ready, NotifyState::Status(&format!("SQL at {}", server.sql_addr))]);
         loop {
             tokio::select! {
                 _ = hangup.recv() => {}
@@ -281,8 +293,16 @@ async fn run_with(
         _ = interrupt.recv() => Ok(()),
     };
     tracing::info!("shutting down");
+    notify(&[NotifyState::Stopping]);
     let down = server.shutdown().await;
     served.and(down)
+}
+
+/// Tells systemd, if it has started this process and wants to know.
+fn notify(state: &[NotifyState<'_>]) {
+    if let Err(error) = sd_notify::notify(state) {
+        tracing::warn!(%error, "the service manager cannot be reached at NOTIFY_SOCKET");
+    }
 }
 
 /// Writes to standard output; a closed one is no reason to stop.

@@ -8,6 +8,7 @@ mod clients;
 mod cluster;
 mod files;
 mod harness;
+mod installed;
 mod log;
 mod reload;
 mod secure;

@@ -97,3 +97,13 @@ async fn a_client_logs_in_by_scram_over_tls_and_the_drain_ends_it() {
     let end = ended.await.unwrap().unwrap_err();
     assert_eq!(end.code().unwrap().code(), "57P01");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_listens_everywhere_names_an_address_that_clients_can_use() {
+    let dir = tempfile::tempdir().unwrap();
+    let sql_addr = Some("0.0.0.0:0".to_owned());
+    let server = support::start(Options { insecure: None, sql_addr, ..support::options(dir.path()) }).await;
+    let block = server.status_block();
+    assert!(block.contains(&format!("@127.0.0.1:{}/postgres?", server.sql_addr.port())), "{block}");
+    server.shutdown().await.unwrap();
+}

@@ -3,7 +3,7 @@
 use super::shopper;
 use crate::config::{Authentication, Config, Options};
 use crate::operate::table;
-use crate::start::{Server, StartError, failed, print};
+use crate::start::{Server, StartError, failed, print, reachable};
 use cluster::net::Operator;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -52,6 +52,9 @@ pub async fn run(options: Options, nodes: u32, with_load: bool) -> Result<(), St
 
 impl Demo {
     fn new(config: Config, nodes: u32) -> Result<Demo, StartError> {
+        if config.first_password.is_some() {
+            return Err(failed("a demo of several nodes makes its own password"));
+        }
         // Held until all are chosen, so that none is chosen twice.
         let mut held = vec![];
         let mut near = |first: SocketAddr, number: u16| -> Result<SocketAddr, StartError> {
@@ -210,7 +213,8 @@ impl Demo {
                 member.sql, member.http, member.rpc
             );
         }
-        let all = self.members.iter().map(|member| member.sql.to_string()).collect::<Vec<_>>().join(",");
+        let all =
+            self.members.iter().map(|member| reachable(member.sql).to_string()).collect::<Vec<_>>().join(",");
         text + &format!(
             "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n  data, logs  {}\n  sample data {data}\n  \
              Type a node's number and Enter to kill it or to start it again, Enter alone to see the nodes.\n  \

@@ -68,7 +68,7 @@ impl Leading {
         // Only now does the directory hold a database: an earlier crash begins anew.
         role.node.store.complete().map_err(|e| e.to_string())?;
         if role.config.authentication == Authentication::Password
-            && let Some(made) = password::ensure(&self.sql, &self.sessions, &role.config.data_dir).await?
+            && let Some(made) = password::ensure(&self.sql, &self.sessions, &role.config).await?
         {
             *role.password.lock() = Some(made);
         }
