@@ -14,6 +14,7 @@ VOLUME /data
 # SQL, other nodes, HTTP.
 EXPOSE 5432 7432 8080
 HEALTHCHECK --interval=10s --timeout=2s --start-period=30s CMD curl -fsS http://127.0.0.1:8080/ready
-# Not --insecure: the first start prints a password for the role postgres once (docker logs) and keeps it in /data.
+# Not --insecure. Without PHANTOMDB_PASSWORD_FILE or PHANTOMDB_PASSWORD the first start makes a password for the role postgres,
+# prints it once (docker logs) and keeps it in /data.
 ENTRYPOINT ["phantomdb"]
 CMD ["start", "--data-dir", "/data", "--sql-addr", "0.0.0.0:5432", "--http-addr", "0.0.0.0:8080"]

@@ -13,8 +13,10 @@ x-node: &node
     PHANTOMDB_RPC_ADDR: 0.0.0.0:7432
     PHANTOMDB_JOIN: node1:7432,node2:7432,node3:7432
     PHANTOMDB_JOIN_TOKEN: ${PHANTOMDB_JOIN_TOKEN:?set it to at least 16 random characters, see docker/README.md}
+    PHANTOMDB_PASSWORD_FILE: /run/secrets/password
     # The default is a quarter of the machine, which three nodes share here.
     PHANTOMDB_MEMORY: 10%
+  secrets: [password]
   restart: unless-stopped
   stop_grace_period: 60s
 
@@ -59,6 +61,10 @@ services:
       - ./grafana/dashboard.json:/etc/grafana/dashboards/phantomdb.json:ro
     depends_on: [prometheus]
     restart: unless-stopped
+
+secrets:
+  password:
+    environment: PHANTOMDB_PASSWORD
 
 volumes:
   node1: {}

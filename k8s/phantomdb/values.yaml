@@ -15,6 +15,10 @@ joinToken:
   # A Secret with the key `token`, of at least 16 characters. Empty: the chart makes one and keeps it over upgrades.
   existingSecret: ""
 
+password:
+  # A Secret with the key `password`: the first one of the role postgres. Empty: the chart makes one and keeps it over upgrades.
+  existingSecret: ""
+
 tls:
   # A Secret of type kubernetes.io/tls for the SQL port. Empty: each node signs a certificate for itself.
   # The nodes always speak mutual TLS with each other, with certificates that the cluster issues.

@@ -39,6 +39,11 @@ def one(objects: list[Object], kind: str, name: str | None = None) -> Object:
     return found[0]
 
 
+def password(objects: list[Object]) -> str:
+    """From where the README and the chart's notes say it is."""
+    return base64.b64decode(one(objects, "Secret", f"{RELEASE}-phantomdb-password")["data"]["password"]).decode()
+
+
 def containers(objects: list[Object], existing: Secrets) -> list[Container]:
     """One for each pod of the StatefulSet. `existing` are the Secrets that the user has made."""
     secrets = dict(existing)

@@ -2,7 +2,6 @@
 
 import json
 import re
-from pathlib import Path
 from typing import Any
 
 from local import Failure, Node, check, run
@@ -11,7 +10,7 @@ from local import Failure, Node, check, run
 class Cluster:
     """Started nodes with a table, to which every write adds the next number."""
 
-    def __init__(self, nodes: list[Node], tls: dict[str, str]) -> None:
+    def __init__(self, nodes: list[Node], tls: dict[str, str], password: str) -> None:
         """`tls` are libpq's variables that say how a node's certificate is judged."""
         self.nodes = list(nodes)
         self.rows = 0
@@ -20,15 +19,8 @@ class Cluster:
             node.start()
         for node in nodes:
             node.wait_for_probes()
-        self.env = tls | {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": self.password()}
+        self.env = tls | {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": password}
         self.psql(nodes[-1], "CREATE TABLE numbers (n int PRIMARY KEY)")
-
-    def password(self) -> str:
-        """From where the READMEs and the chart's notes say it is."""
-        first = self.nodes[0]
-        file = Path(first.translate(first.container.option("data-dir"))) / "postgres-password"
-        check(file.exists(), f"{first.name} is ready but has no {file.name}")
-        return file.read_text().strip()
 
     def psql(self, node: Node, sql: str, **env: str) -> str:
         where = {"PGHOSTADDR": node.address, "PGPORT": str(node.container.sql_port)}

@@ -18,20 +18,23 @@ def instruction(name: str) -> str:
 
 def containers(file: str, shell: dict[str, str]) -> list[Container]:
     """One for each service that runs the Dockerfile's image. `shell` are the user's variables."""
-    services = yaml.safe_load((DOCKER / file).read_text())["services"]
+    described = yaml.safe_load((DOCKER / file).read_text())
+    services = described["services"]
+    secrets = {name: shell[secret["environment"]].encode() for name, secret in described["secrets"].items()}
     for service in services.values():
         for source in (volume.split(":")[0] for volume in service["volumes"]):
             check(not source.startswith(".") or (DOCKER / source).is_file(), f"{file} mounts {source}, which is not there")
-    return [container(name, service, shell) for name, service in services.items() if "build" in service]
+    return [container(name, service, shell, secrets) for name, service in services.items() if "build" in service]
 
 
-def container(name: str, service: dict[str, Any], shell: dict[str, str]) -> Container:
+def container(name: str, service: dict[str, Any], shell: dict[str, str], secrets: dict[str, bytes]) -> Container:
     ((port, path),) = re.findall(r"http://127\.0\.0\.1:(\d+)(/\S*)", instruction("HEALTHCHECK"))
+    volumes: dict[str, dict[str, bytes]] = {volume.split(":")[1]: {} for volume in service["volumes"]}
     return Container(
         host=name,
         args=service.get("command", json.loads(instruction("CMD"))),
         env={key: interpolate(value, shell) for key, value in service.get("environment", {}).items()},
-        mounts={volume.split(":")[1]: {} for volume in service["volumes"]},
+        mounts=volumes | {"/run/secrets": {secret: secrets[secret] for secret in service["secrets"]}},
         sql_port=int(service["ports"][0].split(":")[-1]),
         metrics=Probe(int(port), "/metrics"),
         probes=[Probe(int(port), path)],

@@ -17,11 +17,13 @@ from cluster import Cluster, metrics
 from local import Failure, check, deployed, run
 
 ENCRYPTED = {"PGSSLMODE": "require"}
+PASSWORD = secrets.token_hex(16)
 # Every value that changes what is rendered.
 CUSTOM: chart.Object = {
     "replicas": 4,
     "image": {"repository": "registry.example/phantomdb", "tag": "1", "pullSecrets": ["registry"]},
     "joinToken": {"existingSecret": "own"},
+    "password": {"existingSecret": "login"},
     "tls": {"existingSecret": "certificate"},
     "locality": "region=$(REGION),zone=$(ZONE)",
     "extraArgs": ["--memory=512MiB"],
@@ -49,7 +51,7 @@ REFUSED: list[chart.Object] = [
 
 
 def chart_values(_binary: str) -> None:
-    for values in ({}, CUSTOM):
+    for values in ({}, CUSTOM, {"password": None}):
         chart.helm("lint", "--strict", values=values)
     for values in REFUSED:
         try:
@@ -62,9 +64,10 @@ def chart_values(_binary: str) -> None:
 
 
 def chart_defaults(binary: str) -> None:
-    with deployed(binary, chart.containers(chart.render({}), {})) as nodes:
+    objects = chart.render({})
+    with deployed(binary, chart.containers(objects, {})) as nodes:
         check(len(nodes) == 3, f"{len(nodes)} pods")
-        cluster = Cluster(nodes, ENCRYPTED)
+        cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.refuses_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()
@@ -74,16 +77,17 @@ def chart_defaults(binary: str) -> None:
 
 
 def chart_custom(binary: str) -> None:
-    """With the user's certificate, token and zones; a fourth pod comes and goes."""
+    """With the user's certificate, token, password and zones; a fourth pod comes and goes."""
     objects = chart.render(CUSTOM)
-    check(all(each["kind"] != "Secret" for each in objects), "the chart makes a token beside the user's")
+    check(all(each["kind"] != "Secret" for each in objects), "the chart makes a Secret beside the user's")
     service = f"{chart.one(objects, 'StatefulSet')['metadata']['name']}.{chart.NAMESPACE}.svc"
     with tempfile.TemporaryDirectory() as folder:
         own = {"token": secrets.token_hex(16).encode() + b"\n", "clients": b"77"}
-        existing = {"own": own, "certificate": certificate(Path(folder), service)}
+        login = {"password": PASSWORD.encode() + b"\n"}
+        existing = {"own": own, "login": login, "certificate": certificate(Path(folder), service)}
         verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{folder}/tls.crt"}
         with deployed(binary, chart.containers(objects, existing)) as nodes:
-            cluster = Cluster(nodes[:3], verified)
+            cluster = Cluster(nodes[:3], verified, PASSWORD)
             check(cluster.psql(nodes[1], "SHOW max_connections") == "77", "extraEnv does not reach the server")
             cluster.add(nodes[3])
             locality = cluster.status()[nodes[1].address]["locality"]
@@ -100,26 +104,28 @@ def certificate(folder: Path, host: str) -> dict[str, bytes]:
 
 
 def chart_one_node(binary: str) -> None:
-    with deployed(binary, chart.containers(chart.render({"replicas": 1}), {})) as nodes:
-        cluster = Cluster(nodes, ENCRYPTED)
+    objects = chart.render({"replicas": 1})
+    with deployed(binary, chart.containers(objects, {})) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
         cluster.write_and_read()
         cluster.restart(nodes[0])
 
 
 def compose_one_node(binary: str) -> None:
-    with deployed(binary, compose.containers("compose.yaml", {})) as nodes:
-        cluster = Cluster(nodes, ENCRYPTED)
+    with deployed(binary, compose.containers("compose.yaml", {"PHANTOMDB_PASSWORD": PASSWORD})) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
         cluster.refuses_wrong_password()
         cluster.write_and_read()
         cluster.restart(nodes[0])
 
 
 def compose_cluster(binary: str) -> None:
-    containers = compose.containers("cluster.yaml", {"PHANTOMDB_JOIN_TOKEN": secrets.token_hex(16)})
+    shell = {"PHANTOMDB_JOIN_TOKEN": secrets.token_hex(16), "PHANTOMDB_PASSWORD": PASSWORD}
+    containers = compose.containers("cluster.yaml", shell)
     targets = {f"{container.host}:{container.metrics.port}" for container in containers}
     check(compose.scraped() == targets, f"Prometheus scrapes {compose.scraped()}, the nodes are {targets}")
     with deployed(binary, containers) as nodes:
-        cluster = Cluster(nodes, ENCRYPTED)
+        cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
         cluster.refuses_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()

@@ -30,3 +30,8 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "phantomdb.tokenSecret" -}}
 {{ .Values.joinToken.existingSecret | default (printf "%s-join-token" (include "phantomdb.name" .)) }}
 {{- end -}}
+
+{{/* `helm upgrade --reuse-values` of a release from before this value does not have it. */}}
+{{- define "phantomdb.passwordSecret" -}}
+{{ (.Values.password).existingSecret | default (printf "%s-password" (include "phantomdb.name" .)) }}
+{{- end -}}

@@ -89,6 +89,7 @@ spec:
             - --advertise-addr=$(POD_NAME).{{ include "phantomdb.domain" . }}:7432
             - --join={{ include "phantomdb.join" . }}
             - --join-token-file=/secrets/join/token
+            - --password-file=/secrets/password/password
             {{- with .Values.locality }}
             - {{ printf "--locality=%s" . | quote }}
             {{- end }}
@@ -146,6 +147,7 @@ spec:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
             - {name: join-token, mountPath: /secrets/join, readOnly: true}
+            - {name: password, mountPath: /secrets/password, readOnly: true}
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /secrets/tls, readOnly: true}
             {{- end }}
@@ -154,6 +156,8 @@ spec:
         # Mode 288 is 0440: the files belong to root and to fsGroup.
         - name: join-token
           secret: {secretName: {{ include "phantomdb.tokenSecret" . | quote }}, defaultMode: 288}
+        - name: password
+          secret: {secretName: {{ include "phantomdb.passwordSecret" . | quote }}, defaultMode: 288}
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 288}
