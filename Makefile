@@ -43,9 +43,13 @@ SPEED_ARGS ?=
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
 SAGAS      ?= 10000
+# Where `make package` puts its files, and the .deb or binary that `make test-package` upgrades from.
+DIST       ?= $(CARGO_TARGET_DIR)/dist
+OLDER      ?=
 
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
+.PHONY: package test-package
 .PHONY: test-cluster failover partitions cluster-speed
 
 help: ## this list
@@ -54,6 +58,7 @@ help: ## this list
 	@echo "make test           everything CI runs (budget: 45 minutes with nothing built, 2 cores)"
 	@echo "make bench          pgbench and TPC-H on PhantomDB and its peers (BENCH_ARGS=... TPCH_ARGS=...)"
 	@echo "make build          the release binaries"
+	@echo "make package        a .deb and a tar.gz, in DIST=$(DIST)"
 	@echo "make lint           rustfmt and clippy"
 	@echo "While you edit (CONTRIBUTING.md):"
 	@echo "make quick          the binaries, without optimization of our own crates: seconds instead of minutes"
@@ -80,6 +85,7 @@ help: ## this list
 	@echo "make bench-cliffs   queues, counters, temporary tables: garbage beside PostgreSQL 15 (CLIFF_ARGS=...)"
 	@echo "make sagas          10,000 sagas at once, with calls of another system   SAGAS=$(SAGAS)"
 	@echo "make query-memory   20 sessions sort, join and group under --memory 1GiB"
+	@echo "make test-package   the .deb under systemd in a fresh Debian root; needs root (OLDER=a .deb or binary), 5 minutes"
 	@echo "make drivers        driver matrix (downloads the drivers from their registries)"
 	@echo "make protocol-diff  wire messages compared with PostgreSQL 15 (needs its server)"
 	@echo "make kernel-diff    every function on generated inputs, beside PostgreSQL 15 at POSTGRES=$(POSTGRES)"
@@ -90,6 +96,10 @@ setup: ## only what is missing is installed
 
 build: setup
 	$(call RUN_CARGO,build) --bins
+
+package: build
+	@scripts/setup.sh package
+	packaging/build.sh $(PHANTOMDB) $(DIST)
 
 quick: setup
 	$(call RUN_QUICK,build) --workspace --bins
@@ -164,6 +174,10 @@ test-clients:
 test-deploy:
 	@scripts/setup.sh deploy
 	k8s/test/run.sh $(PHANTOMDB)
+
+test-package: package
+	@scripts/setup.sh test-package
+	packaging/test/run.sh $(PHANTOMDB) $(DIST) $(OLDER)
 
 bench: bench-pgbench bench-tpch
 

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# With the argument `clients`, also what the applications in clients/ run on; with `deploy`, what k8s/test runs on.
+# With the argument `clients`, also what the applications in clients/ run on; with `deploy`, what k8s/test runs on; with
+# `package` and `test-package`, the tools of those targets.
 set -eu
 
 missing=""
@@ -33,6 +34,12 @@ fi
 if [ "${1:-}" = clients ]; then
     command -v npm >/dev/null 2>&1 || missing="$missing nodejs npm"
     command -v pg_config >/dev/null 2>&1 || missing="$missing libpq-dev"
+fi
+if [ "${1:-}" = package ]; then
+    command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"
+fi
+if [ "${1:-}" = test-package ]; then
+    command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"
 fi
 
 [ -z "$missing" ] && exit 0
