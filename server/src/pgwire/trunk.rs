@@ -21,11 +21,16 @@ use state::{State, StreamId};
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 pub(super) use stream::Stream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Room that is read into at once.
 const READ_BYTES: usize = 64 << 10;
+const BEAT_EVERY: Duration = Duration::from_secs(1);
+/// After so many beats of silence the link ends, and with it transactions that hold locks. TCP would wait for a dead machine
+/// for a quarter of an hour, and for a stopped process for ever. Counted, not timed: this end may have been stopped itself.
+const MOST_SILENT_BEATS: u32 = 8;
 
 /// One end of a link.
 #[derive(Clone, Default)]
@@ -56,6 +61,13 @@ impl Trunk {
             biased;
             ended = send => ended,
             ended = self.receive(from, arrive) => ended,
+            () = self.beat() => Err(io::Error::new(io::ErrorKind::TimedOut, "the other node is silent")),
+        }
+    }
+
+    async fn beat(&self) {
+        while self.0.lock().beat() <= MOST_SILENT_BEATS {
+            tokio::time::sleep(BEAT_EVERY).await;
         }
     }
 

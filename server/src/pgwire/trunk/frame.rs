@@ -7,6 +7,7 @@
 //! | 2 | | so many bytes have been read: as many more may be sent |
 //! | 3 | 0 | the sender writes no more |
 //! | 4 | 0 | the sender neither writes nor reads any more |
+//! | 5 | 0 | of stream 0: the sender lives |
 
 use super::state::StreamId;
 use std::io;
@@ -21,6 +22,7 @@ pub(super) enum Frame<'b> {
     Read(usize),
     End,
     Gone,
+    Beat,
 }
 
 pub(super) fn malformed() -> io::Error {
@@ -35,6 +37,7 @@ impl<'b> Frame<'b> {
             Frame::Read(bytes) => (2, bytes, &[][..]),
             Frame::End => (3, 0, &[][..]),
             Frame::Gone => (4, 0, &[][..]),
+            Frame::Beat => (5, 0, &[][..]),
         };
         out.extend_from_slice(&id.0.to_be_bytes());
         out.push(kind);
@@ -56,6 +59,7 @@ impl<'b> Frame<'b> {
             (2, bytes) => Frame::Read(bytes),
             (3, 0) => Frame::End,
             (4, 0) => Frame::Gone,
+            (5, 0) => Frame::Beat,
             _ => return Err(malformed()),
         };
         *bytes = rest;

@@ -25,6 +25,8 @@ pub(super) struct State {
     /// For the link.
     frames: Vec<u8>,
     carrier: Option<Waker>,
+    /// Beats that this end has sent since it last heard the other one.
+    unanswered: u32,
     is_closed: bool,
 }
 
@@ -81,6 +83,13 @@ impl State {
         }
     }
 
+    /// Answers for how many beats the other end has been silent.
+    pub(super) fn beat(&mut self) -> u32 {
+        self.say(StreamId::default(), Frame::Beat);
+        self.unanswered += 1;
+        self.unanswered
+    }
+
     /// Exchanges the frames that have been sent for those that are to be.
     pub(super) fn poll_frames(&mut self, cx: &Context<'_>, frames: &mut Vec<u8>) -> Poll<()> {
         frames.clear();
@@ -94,10 +103,11 @@ impl State {
     }
 
     pub(super) fn hear(&mut self, id: StreamId, frame: Frame<'_>) -> io::Result<()> {
+        self.unanswered = 0;
         match (self.lanes.get_mut(&id), frame) {
             (Some(lane), _) => return lane.hear(frame),
             (None, Frame::Open) => drop(self.lanes.insert(id, Lane::default())),
-            // This end has dropped the stream, and the other one did not know yet.
+            // A beat; or this end has dropped the stream, and the other one did not know yet.
             (None, _) => {}
         }
         Ok(())
@@ -158,7 +168,7 @@ impl State {
 
     /// Answers whether it is closed now.
     pub(super) fn close_if_unused(&mut self) -> bool {
-        if self.lanes.is_empty() && self.frames.is_empty() {
+        if self.lanes.is_empty() {
             self.close();
         }
         self.is_closed
@@ -188,7 +198,7 @@ impl Lane {
             }
             Frame::End => self.end(Other::Reads),
             Frame::Gone => self.end(Other::Nothing),
-            Frame::Open | Frame::Data(_) | Frame::Read(_) => return Err(malformed()),
+            Frame::Open | Frame::Beat | Frame::Data(_) | Frame::Read(_) => return Err(malformed()),
         }
         Ok(())
     }
