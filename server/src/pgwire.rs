@@ -9,7 +9,8 @@
 //! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself. `journal` and `statements` write to the log.
 //!
 //! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
-//! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session does about its lease.
+//! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session
+//! does about its lease, `cancel` how a request finds its statement meanwhile.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
 //! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
@@ -21,6 +22,7 @@
 mod again;
 mod auth;
 mod call;
+mod cancel;
 mod connection;
 mod copy;
 mod decode;
@@ -46,6 +48,7 @@ mod trunk;
 mod tunnel;
 mod visit;
 
+pub(crate) use cancel::Cancels;
 pub(crate) use listener::{Listener, Shared, Welcome};
 pub use threads::NetworkThreads;
 pub(crate) use trunk::Trunks;

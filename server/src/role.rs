@@ -16,9 +16,10 @@ use cluster::{Leader, NodeId, Seat, Term};
 pub(crate) use following::Following;
 pub(crate) use leading::{DRAIN, Leading, until};
 use parking_lot::{Mutex, RwLock};
+use sql::shared::Sessions;
 use sql::shared::hub::Configured;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
@@ -46,6 +47,8 @@ pub(crate) struct Role {
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
     following: RwLock<Option<Arc<Following>>>,
+    /// Those of this node's last lease, while there are any.
+    sessions: RwLock<Weak<Sessions>>,
     /// The process is to end.
     closing: watch::Sender<bool>,
     /// Rings when a session wants the configuration to be read again.
@@ -64,6 +67,7 @@ impl Role {
             configured: RwLock::new(configured),
             serving: watch::Sender::new(Serving::Nobody),
             following: RwLock::default(),
+            sessions: RwLock::default(),
             closing: watch::Sender::new(false),
             reload: Notify::new(),
             password: Mutex::default(),
@@ -84,6 +88,13 @@ impl Role {
 
     pub(crate) fn following(&self) -> Option<Arc<Following>> {
         self.following.read().clone()
+    }
+
+    /// Whether the session is on this node, which may be leaving and take no clients.
+    pub(crate) fn cancel(&self, pid: i32, secret: &[u8]) -> bool {
+        let Some(sessions) = self.sessions.read().upgrade() else { return false };
+        sessions.cancel(pid, secret);
+        sessions.find(pid).is_some()
     }
 
     pub(crate) fn follower_reads(&self) -> u64 {
@@ -168,6 +179,7 @@ impl Role {
             }
             Err(error) => return Err(error),
         };
+        *self.sessions.write() = Arc::downgrade(&leading.sessions);
         self.serve(&leading, &leader).await;
         self.serving.send_replace(Serving::Nobody);
         // The next lease need not wait for statements that take their time to notice.

@@ -4,7 +4,7 @@ use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
 use crate::node::{Node, Ports};
-use crate::pgwire::{Listener, NetworkThreads, Shared, Trunks};
+use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, Trunks};
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::Gate;
@@ -74,6 +74,7 @@ impl Server {
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
             trunks: Trunks::default(),
+            cancels: Cancels::default(),
         });
         let running = Some(run_role(&shared.role).await?);
         let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });

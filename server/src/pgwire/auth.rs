@@ -71,7 +71,7 @@ fn malformed(message: &str) -> SqlError {
 
 /// The exchange of RFC 5802 in the messages of the wire protocol.
 async fn scram(
-    Visitor { socket, input, out, arrival }: &mut Visitor,
+    Visitor { socket, input, out, arrival, .. }: &mut Visitor,
     shared: &Shared,
     startup: &Startup,
     verifier: Option<&str>,

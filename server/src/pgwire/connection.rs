@@ -117,7 +117,8 @@ async fn behind_others() {
 
 impl Connection {
     pub(super) fn new(visitor: Visitor, session: Session, leading: Arc<Leading>) -> Connection {
-        let Visitor { mut socket, input, out, arrival } = visitor;
+        let Visitor { mut socket, input, out, arrival, .. } = visitor;
+        let rest = Rest::after(&arrival.cancels, session.handle());
         socket.lease = Some(leading.lease.clone());
         Connection {
             socket,
@@ -134,7 +135,7 @@ impl Connection {
             place: Place::Network,
             origin: arrival.origin,
             leading,
-            rest: Rest::default(),
+            rest,
         }
     }
 
@@ -166,7 +167,7 @@ impl Connection {
             tracing::error!(%error, "a session was not closed");
         }
         socket.lease = None;
-        Ok(outcome?.map(|want| Visitor { socket, input, out, arrival: Arrival { origin, want } }))
+        Ok(outcome?.map(|want| Visitor::new(socket, input, out, Arrival::new(origin, want))))
     }
 
     /// Answers messages up to one that may take long.
@@ -181,8 +182,8 @@ impl Connection {
                         return self.flush_due().await.map(|()| Next::Ends);
                     }
                     Ok(Some(frame)) => {
-                        self.rest.wake(frame.kind, self.input.body(&frame));
                         self.session.handle().cancel.begin();
+                        self.rest.wake(frame.kind, self.input.body(&frame), self.session.handle());
                         if let Some(left) = self.message_now(&frame) {
                             self.flush_due().await?;
                             if !self.is_short(&frame, &left) {

@@ -1,6 +1,7 @@
 //! Accepts connections, of clients and of nodes that hand theirs on, and takes each one from its first byte to the thread
 //! where it is served.
 
+use super::cancel::Cancels;
 use super::connection::Connection;
 use super::input::Input;
 use super::line::Line;
@@ -41,6 +42,7 @@ pub(crate) struct Shared {
     /// Clients of this node whose sessions run on another one.
     pub(crate) relayed: AtomicUsize,
     pub(crate) trunks: Trunks,
+    pub(crate) cancels: Cancels,
 }
 
 /// How clients are received. New connections take what is newest.
@@ -150,13 +152,19 @@ impl Listener {
         let want = match opened {
             Opened::Closed => return Ok(None),
             Opened::Refused(error) => Err(error),
-            Opened::Cancel { pid, secret } => Ok(Want::Cancel { pid, secret }),
+            Opened::Cancel(key) => {
+                self.shared.cancels.tell(key);
+                if role.cancel(key.pid, &key.secret) {
+                    return Ok(None);
+                }
+                Ok(Want::Cancel(key))
+            }
             Opened::Session(_) if role.is_draining() => Err(drains()),
             Opened::Session(startup) => Ok(Want::Start(startup)),
         };
         let (mut socket, mut out) = (socket, Vec::with_capacity(1024));
         let visitor = match want {
-            Ok(want) => Visitor { socket, input, out, arrival: Arrival { origin, want } },
+            Ok(want) => Visitor::new(socket, input, out, Arrival::new(origin, want)),
             Err(error) => {
                 let who = sql::log::Who { client: Some(peer), ..Default::default() };
                 let trace = super::journal::refused(&who, &error, None);
@@ -173,6 +181,11 @@ impl Listener {
 
     async fn receive_relayed(&self, mut stream: Stream, pass: &Pass) -> io::Result<Option<Received>> {
         let arrival = Arrival::read(&mut stream).await?;
+        if let Want::Cancel(key) = arrival.want
+            && self.shared.role.cancel(key.pid, &key.secret)
+        {
+            return Ok(None);
+        }
         // The others hear of a lease before its upper half is made.
         let mut serving = self.shared.role.serving();
         drop(
@@ -186,7 +199,7 @@ impl Listener {
         let Some(leading) = self.shared.role.leading().filter(|leading| !leading.is_leaving()) else {
             return leave(&mut socket).await.map(|()| None);
         };
-        let visitor = Visitor { socket, input: Input::default(), out: Vec::with_capacity(1024), arrival };
+        let visitor = Visitor::new(socket, Input::default(), Vec::with_capacity(1024), arrival);
         Ok(login::in_time(visitor, &self.shared, &leading, pass).await?.map(Received::Session))
     }
 

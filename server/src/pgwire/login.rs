@@ -39,8 +39,8 @@ async fn begin(
 ) -> io::Result<Option<Connection>> {
     let (origin, want) = (visitor.arrival.origin.clone(), visitor.arrival.want.clone());
     let session = match &want {
-        Want::Cancel { pid, secret } => {
-            leading.sessions.cancel(*pid, secret);
+        Want::Cancel(key) => {
+            leading.sessions.cancel(key.pid, &key.secret);
             return Ok(None);
         }
         Want::Resume(image) => resume(leading, &origin, image).map_err(Refusal::from),

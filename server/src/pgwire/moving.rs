@@ -4,10 +4,12 @@
 //! gets the session's image whenever that has changed, so that it can do without a leader that dies.
 
 use super::auth::{flush, refuse};
+use super::cancel::CancelKey;
 use super::connection::Connection;
 use super::socket::Socket;
 use super::tunnel::{Aside, Want, image_json};
 use super::visit::{LAST_WORD, lead_lost};
+use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
 use std::io;
 use std::pin::pin;
@@ -21,12 +23,22 @@ pub(super) struct Rest {
     awaits_execute: bool,
     /// The version of the image that the relay has.
     told: Option<u64>,
+    /// The statement that has come with the session was cancelled on the way.
+    is_cancelled: bool,
 }
 
 impl Rest {
+    /// Of a session that has arrived with these requests.
+    pub(super) fn after(cancels: &[CancelKey], session: &SessionHandle) -> Rest {
+        Rest { is_cancelled: cancels.iter().any(|key| key.is_of(session)), ..Rest::default() }
+    }
+
     /// The client has sent a message.
-    pub(super) fn wake(&mut self, kind: u8, body: &[u8]) {
+    pub(super) fn wake(&mut self, kind: u8, body: &[u8], session: &SessionHandle) {
         self.is_resting = false;
+        if matches!(kind, b'E' | b'Q' | b'S') && std::mem::take(&mut self.is_cancelled) {
+            session.cancel.cancel(CancelReason::UserRequest);
+        }
         match kind {
             b'P' => self.awaits_execute |= body.first() == Some(&0),
             b'E' | b'Q' => self.awaits_execute = false,

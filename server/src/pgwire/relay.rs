@@ -196,12 +196,13 @@ impl Up {
 impl Known {
     fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &Pass) {
         self.has_spoken = true;
-        let Arrival { origin, want } = &mut visitor.arrival;
+        let Arrival { origin, want, cancels } = &mut visitor.arrival;
         match sifted {
             Sifted::Message => self.rest = None,
             Sifted::Fatal => (self.rest, self.has_failed) = (None, true),
             Sifted::Aside(Aside::Image(image)) => {
                 pass.is_known();
+                (*cancels, visitor.heard) = (vec![], None);
                 self.cannot_move = image.is_none();
                 image.into_iter().for_each(|image| *want = Want::Resume(image));
             }

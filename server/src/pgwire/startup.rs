@@ -1,5 +1,6 @@
 //! The first packets of a connection: TLS in its two forms, CancelRequest, the startup packet.
 
+use super::cancel::CancelKey;
 use super::decode::Reader;
 use super::input::Input;
 use super::socket::Socket;
@@ -32,10 +33,7 @@ pub(super) struct Startup {
 /// How the first packets ended.
 pub(super) enum Opened {
     Session(Startup),
-    Cancel {
-        pid: i32,
-        secret: Vec<u8>,
-    },
+    Cancel(CancelKey),
     /// The client left, or was told why it may not stay.
     Closed,
     Refused(SqlError),
@@ -85,9 +83,9 @@ pub(super) async fn open(
             SSL_REQUEST | GSS_REQUEST => socket.write_all(b"N").await?,
             CANCEL_REQUEST => {
                 let mut reader = Reader::new(&packet[4..]);
-                let opened = match reader.i32() {
-                    Ok(pid) => Opened::Cancel { pid, secret: reader.rest().to_vec() },
-                    Err(_) => Opened::Closed,
+                let opened = match (reader.i32(), reader.rest().try_into()) {
+                    (Ok(pid), Ok(secret)) => Opened::Cancel(CancelKey { pid, secret }),
+                    _ => Opened::Closed,
                 };
                 return Ok((socket, opened));
             }

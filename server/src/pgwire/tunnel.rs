@@ -10,6 +10,7 @@
 //! | 3 | | this leader goes, and has touched nothing since the last rest, or since the arrival |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
+use super::cancel::CancelKey;
 use super::encode::message;
 use super::startup::Startup;
 use serde::{Deserialize, Serialize};
@@ -44,19 +45,22 @@ pub(super) enum Want {
     Start(Startup),
     /// The JSON of a `SessionImage`: a relay keeps it without reading it.
     Resume(String),
-    Cancel {
-        pid: i32,
-        secret: Vec<u8>,
-    },
+    Cancel(CancelKey),
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Arrival {
     pub(super) origin: Origin,
     pub(super) want: Want,
+    /// Requests that have come while the client's statement waited for a leader: one may mean it (`cancel`).
+    pub(super) cancels: Vec<CancelKey>,
 }
 
 impl Arrival {
+    pub(super) fn new(origin: Origin, want: Want) -> Arrival {
+        Arrival { origin, want, cancels: vec![] }
+    }
+
     pub(super) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
         let json = serde_json::to_vec(self)?;
         to.write_all(&[&u32::try_from(json.len()).unwrap_or(u32::MAX).to_be_bytes(), &json[..]].concat())

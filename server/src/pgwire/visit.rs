@@ -1,6 +1,7 @@
 //! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
 //! lease does, if it rests then. In between the client waits.
 
+use super::cancel::Heard;
 use super::input::Input;
 use super::listener::Shared;
 use super::relay::{Parting, Relay, Stop};
@@ -10,6 +11,7 @@ use super::{auth, journal, login};
 use crate::role::Serving;
 use cluster::net::Pass;
 use cluster::{NodeId, Term};
+use futures::FutureExt;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;
@@ -38,6 +40,8 @@ pub(super) struct Visitor {
     /// What it has yet to get.
     pub(super) out: Vec<u8>,
     pub(super) arrival: Arrival,
+    /// While no leader has the session.
+    pub(super) heard: Option<Heard>,
 }
 
 pub(super) fn lead_lost() -> SqlError {
@@ -53,6 +57,10 @@ pub(super) fn terminated() -> SqlError {
 }
 
 impl Visitor {
+    pub(super) fn new(socket: Socket, input: Input, out: Vec<u8>, arrival: Arrival) -> Visitor {
+        Visitor { socket, input, out, arrival, heard: None }
+    }
+
     /// Serves the client until it leaves or is sent away, on a thread of the network.
     pub(super) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
         let (mut serving, mut patience) = (shared.role.serving(), Patience::default());
@@ -61,6 +69,7 @@ impl Visitor {
             if shared.role.is_closing() {
                 return self.send_away(&terminated()).await;
             }
+            self.take_cancels_along();
             let place = serving.borrow_and_update().clone();
             let began = Instant::now();
             match &place {
@@ -83,12 +92,26 @@ impl Visitor {
             let waits = !self.input.is_empty() || !matches!(self.arrival.want, Want::Resume(_));
             let deadline = waits.then(|| patience.deadline(matches!(place, Serving::Nobody)));
             drop(place);
+            self.heard.get_or_insert_with(|| shared.cancels.listen());
             tokio::select! {
                 _ = serving.changed() => {}
                 () = sleep(TRY_AGAIN) => {}
                 () = sleep_until(deadline.unwrap_or(began)), if waits => return self.give_up().await,
                 read = self.input.read(&mut self.socket), if !waits => if read? == 0 { return Ok(()) },
             }
+        }
+    }
+
+    /// They can mean only a statement that the client has sent already.
+    fn take_cancels_along(&mut self) {
+        let Some(heard) = &mut self.heard else { return };
+        heard.add_to(&mut self.arrival.cancels);
+        if !self.arrival.cancels.is_empty() && self.input.is_empty() {
+            // If the client is gone, the next read tells that again.
+            drop(self.input.read(&mut self.socket).now_or_never());
+        }
+        if self.input.is_empty() {
+            self.arrival.cancels.clear();
         }
     }
 
@@ -108,7 +131,7 @@ impl Visitor {
             written = self.arrival.write(&mut stream) => written.ok()?,
             () = &mut replaced => return None,
         }
-        if matches!(self.arrival.want, Want::Cancel { .. }) {
+        if matches!(self.arrival.want, Want::Cancel(_)) {
             // The client takes the end of its connection for the answer.
             drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
             return Some(Parting::Over);
@@ -139,7 +162,7 @@ impl Visitor {
             Want::Resume(_) => {
                 SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection: this node knows no leader")
             }
-            Want::Cancel { .. } => return Ok(()),
+            Want::Cancel(_) => return Ok(()),
         };
         self.send_away(
             &error.with_hint("A majority of the voters has to run and reach each other. Try another node."),

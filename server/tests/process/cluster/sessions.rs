@@ -4,7 +4,23 @@ use super::nodes::{INSECURE, Nodes, comes, metric};
 use crate::process::harness::{code, connect, value};
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use tokio_postgres::NoTls;
+use tokio::io::AsyncReadExt as _;
+use tokio_postgres::{Client, NoTls};
+
+fn logged_in(nodes: &Nodes, node: u64) -> TcpStream {
+    let mut socket = TcpStream::connect(nodes.running[&node].sql).unwrap();
+    socket.write_all(b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0").unwrap();
+    read_up_to(&mut socket, b"Z\0\0\0\x05I");
+    socket
+}
+
+fn read_up_to(socket: &mut TcpStream, end: &[u8]) {
+    let (mut heard, mut byte) = (vec![], [0]);
+    while !heard.ends_with(end) {
+        socket.read_exact(&mut byte).unwrap();
+        heard.extend(byte);
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_that_rests_survives_its_leader_and_others_are_told() {
@@ -125,15 +141,83 @@ async fn a_leader_without_a_majority_answers_nothing() {
 async fn a_client_that_says_goodbye_to_a_follower_gets_no_error() {
     let nodes = Nodes::three(INSECURE).await;
     let [_, follower, _] = nodes.parts().await;
-    let mut socket = TcpStream::connect(nodes.running[&follower].sql).unwrap();
-    socket.write_all(b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0").unwrap();
-    let (mut heard, mut byte) = (vec![], [0]);
-    while !heard.ends_with(b"Z\0\0\0\x05I") {
-        socket.read_exact(&mut byte).unwrap();
-        heard.extend(byte);
-    }
+    let mut socket = logged_in(&nodes, follower);
     socket.write_all(b"X\0\0\0\x04").unwrap();
     let mut last = vec![];
     socket.read_to_end(&mut last).unwrap();
     assert_eq!(String::from_utf8_lossy(&last), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_between_an_error_and_its_sync_is_told_of_the_failover() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, follower, _] = nodes.parts().await;
+    let mut socket = logged_in(&nodes, follower);
+    socket.write_all(b"P\0\0\0\x0b\0wat\0\0\0H\0\0\0\x04").unwrap();
+    read_up_to(&mut socket, b"C42601\0");
+    nodes.kill(leader);
+    read_up_to(&mut socket, b"C57P01\0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancel_meets_its_statement_while_the_leader_drains() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [leader, a, _] = nodes.parts().await;
+    let (running, waiting) = (nodes.client(a).await, nodes.client(a).await);
+    value(&running, "CREATE TABLE t AS SELECT 0 AS v").await;
+    let cancel = async |client: &Client| {
+        let mut socket = tokio::net::TcpStream::connect(nodes.running[&a].sql).await.unwrap();
+        client.cancel_token().cancel_query_raw(&mut socket, NoTls).await.unwrap();
+        assert_eq!(socket.read(&mut [0]).await.unwrap(), 0);
+    };
+    let relayed = || metric(&nodes.running[&a], "phantomdb_relayed_sessions ");
+    let drain = async {
+        let sleeps =
+            "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'";
+        comes("the statement", async || (value(&waiting, sleeps).await == "1").then_some(())).await;
+        nodes.running[&leader].signal(libc::SIGTERM);
+        comes("the resting one to go", async || (relayed() == 1.0).then_some(())).await;
+        let cancels = async {
+            cancel(&waiting).await;
+            cancel(&running).await;
+        };
+        tokio::join!(waiting.simple_query("UPDATE t SET v = 1"), cancels).0
+    };
+    let (slept, updated) = tokio::join!(running.simple_query("SELECT pg_sleep(600)"), drain);
+    assert_eq!([code(&slept.unwrap_err()), code(&updated.unwrap_err())], ["57014", "57014"]);
+    assert_eq!(value(&waiting, "TABLE t").await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_clients_of_a_follower_that_is_silent_lose_their_locks() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [leader, follower, _] = nodes.parts().await;
+    let holder = nodes.client(follower).await;
+    value(&holder, "CREATE TABLE t AS SELECT 1 AS v").await;
+    value(&holder, "BEGIN; UPDATE t SET v = 2").await;
+    nodes.running[&follower].signal(libc::SIGSTOP);
+    assert_eq!(nodes.value(leader, "UPDATE t SET v = v + 10 RETURNING v").await, "11");
+    nodes.running[&follower].signal(libc::SIGCONT);
+    assert!(holder.simple_query("COMMIT").await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_reads_nothing_holds_up_none_that_shares_its_link() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [leader, follower, _] = nodes.parts().await;
+    let query = b"SELECT repeat('x', 1000) FROM generate_series(1, 200000)\0";
+    let length = u32::try_from(query.len() + 4).unwrap().to_be_bytes();
+    // One for each thread of the network.
+    let cores = std::thread::available_parallelism().unwrap().get();
+    let mut stuck: Vec<_> = (0..cores).map(|_| logged_in(&nodes, follower)).collect();
+    for socket in &mut stuck {
+        socket.write_all(&[b"Q", &length[..], query].concat()).unwrap();
+        read_up_to(socket, b"xxx");
+    }
+    let client = nodes.client(follower).await;
+    assert_eq!(value(&client, "SELECT repeat('y', 3000000)").await.len(), 3_000_000);
+    let active = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT repeat(''x%'";
+    assert_eq!(nodes.value(leader, active).await, cores.to_string());
+    drop(stuck);
+    comes("their ends", async || (value(&client, active).await == "0").then_some(())).await;
 }

@@ -1,0 +1,61 @@
+//! Cancel requests in a cluster. One goes to the leader like any client, but the statement that it means may not be there.
+//!
+//! - It runs on a leader that is leaving and takes no clients: every node tells the last sessions that it had.
+//! - It waits, with its session, for the next leader: its node keeps the requests that it hears meanwhile, and they arrive with
+//!   the session. Only the leader knows which key is whose.
+
+use serde::{Deserialize, Serialize};
+use sql::shared::SessionHandle;
+use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
+
+/// Requests that are kept for a session that waits; older ones are lost.
+const MOST_KEPT: usize = 64;
+
+/// What a cancel request names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct CancelKey {
+    pub(super) pid: i32,
+    pub(super) secret: [u8; 4],
+}
+
+impl CancelKey {
+    pub(super) fn is_of(&self, session: &SessionHandle) -> bool {
+        session.pid == self.pid && session.secret == self.secret
+    }
+}
+
+/// The requests that clients bring to this node.
+pub(crate) struct Cancels(Sender<CancelKey>);
+
+impl Default for Cancels {
+    fn default() -> Cancels {
+        Cancels(Sender::new(MOST_KEPT))
+    }
+}
+
+impl Cancels {
+    pub(super) fn tell(&self, key: CancelKey) {
+        // An error says that no session waits.
+        drop(self.0.send(key));
+    }
+
+    pub(super) fn listen(&self) -> Heard {
+        Heard(self.0.subscribe())
+    }
+}
+
+/// The requests since a session began to wait.
+pub(super) struct Heard(Receiver<CancelKey>);
+
+impl Heard {
+    pub(super) fn add_to(&mut self, keys: &mut Vec<CancelKey>) {
+        loop {
+            match self.0.try_recv() {
+                Ok(key) => keys.push(key),
+                Err(TryRecvError::Lagged(_)) => {}
+                Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+            }
+        }
+        keys.drain(..keys.len().saturating_sub(MOST_KEPT));
+    }
+}
