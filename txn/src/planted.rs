@@ -1,6 +1,7 @@
 //! Bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::zoo` plants one of
-//! them at a time and demands that random transactions show it, `testing::rules` that a script does. Outside of the
-//! tests none of them exists: there `Planted::has` is `false`, always.
+//! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of
+//! a cluster are listed in docs/debugging.md. Outside of the tests none of them exists: there `Planted::has` is
+//! `false`, always.
 
 /// One thing that the code then does not do. In the order of a transaction's way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +74,14 @@ pub(crate) enum Bug {
     PinsIgnored,
     /// Versions on their way to the data space do not hold the safe point back.
     UnmovedIgnored,
+    /// A new leader looks for the areas of lost transactions when its own have begun.
+    LeftoversSoughtLate,
+    /// A prepared transaction comes back without the locks of its tables.
+    RestoredWithoutTables,
+    /// What a replica remembers does not hear of the batches that it applies.
+    ReplicaUntold,
+    /// A replica knows only of changes since its start, and takes all snapshots without one for the same.
+    ReplicaStartsInformed,
 }
 
 /// The planted bug of a node, if there is one.

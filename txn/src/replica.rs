@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{AnyEngine, ApplyState, Engine as _, Op, RangeId, Space, Span, WriteBatch};
 
+use crate::planted::Bug;
 use crate::{Limits, Participant, Result, TxnDb};
 
 /// Removed spans that wait for `tidy`. The space of further ones comes back when the engine rewrites their files.
@@ -69,7 +70,9 @@ impl Replica {
         }
         // The record of a large transaction changes nothing here: no fence lies at or above it before its versions
         // have come, as batches of their own.
-        self.db.participant.on_applied(batch);
+        if !self.db.participant.planted.has(Bug::ReplicaUntold) {
+            self.db.participant.on_applied(batch);
+        }
         for op in batch.iter() {
             let Op::DeleteRange { space, lo, hi } = op else { continue };
             let mut removed = self.removed.lock();
@@ -109,7 +112,8 @@ impl Replica {
             unheard.below = fence.covers(&within).then_some(fence.horizon);
             unheard.within = Some(within);
         }
-        let is_passed = unheard.below.is_some() && unheard.noted >= unheard.below;
+        let is_passed = unheard.below.is_some() && unheard.noted >= unheard.below
+            || self.db.participant.planted.has(Bug::ReplicaStartsInformed);
         if !is_passed && unheard.noted < Some(fence.ts) {
             self.db.participant.changes.note_all(fence.ts);
             unheard.noted = Some(fence.ts);

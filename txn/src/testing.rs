@@ -3,8 +3,10 @@
 
 mod crashes;
 mod dead;
+mod follower;
 mod gc;
 mod holders;
+mod index;
 mod lives;
 mod machine;
 mod model;
@@ -36,9 +38,24 @@ use tokio::sync::oneshot;
 
 use crate::backend::{Backend, Proposed, Refused};
 use crate::participant::RANGE;
-use crate::{Error, Limits, Participant, Result, TxnDb};
+use crate::{Error, Key, Limits, Participant, Result, TxnDb};
 
 type Answer = oneshot::Sender<Result<(), Refused>>;
+
+/// A batch as a follower gets it.
+type Entry = (RangeId, WriteBatch, ApplyState);
+
+/// A row of `table`.
+fn key(n: u32) -> Key {
+    let mut key = storage::key::table_prefix(7, 0);
+    key.extend_from_slice(&n.to_be_bytes());
+    Key::from(key)
+}
+
+/// The table of the tests that need one.
+fn table() -> Span {
+    storage::key::prefix_span(&storage::key::table_prefix(7, 0))
+}
 
 pub(crate) struct TestNode {
     pub(crate) engine: MemEngine,
@@ -57,8 +74,8 @@ pub(crate) struct TestNode {
     left: AtomicU64,
     /// Where a range splits just before the next proposal arrives.
     split_next: Mutex<Option<Vec<u8>>>,
-    /// What has been applied, while a test wants that for a follower's engine.
-    log: Mutex<Option<Vec<(RangeId, WriteBatch, ApplyState)>>>,
+    /// What was applied and no follower has taken yet; `None`: the node is alone.
+    log: Mutex<Option<Vec<Entry>>>,
 }
 
 impl TestNode {
@@ -213,6 +230,11 @@ impl TestNode {
         count
     }
 
+    /// What was applied since the last call. From the first one on the node has a follower.
+    fn take_log(&self) -> Vec<Entry> {
+        self.log.lock().replace(vec![]).unwrap_or_default()
+    }
+
     pub(crate) fn last_ts(&self) -> Ts {
         Ts(self.last_ts.load(SeqCst))
     }
@@ -220,9 +242,7 @@ impl TestNode {
     fn apply(&self, range: RangeId, batch: &WriteBatch) {
         let state = ApplyState { applied: self.applied.fetch_add(1, SeqCst) + 1, term: 1 };
         self.engine.apply(&[(range, batch, state)]).expect("memory does not fail");
-        if let Some(log) = &mut *self.log.lock() {
-            log.push((range, batch.clone(), state));
-        }
+        self.log.lock().iter_mut().for_each(|log| log.push((range, batch.clone(), state)));
         self.participant.on_applied(batch);
     }
 }
@@ -265,6 +285,10 @@ impl Backend for TestNode {
         let (answer, outcome) = oneshot::channel();
         self.queue.lock().push_back((range, batch, answer));
         outcome.map(|o| o.unwrap_or(Err(Refused::Unknown(Error::OutcomeUnknown)))).boxed()
+    }
+
+    fn loads_files(&self) -> bool {
+        self.log.lock().is_none()
     }
 
     fn spawn(&self, job: Box<dyn FnOnce() + Send>) {

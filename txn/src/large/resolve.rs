@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use storage::Ts;
-use storage::engine::{Direction, Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::engine::{
+    AnySnapshot, Direction, Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch,
+};
 use storage::mvcc;
 
 use super::area::AreaCursor;
@@ -14,6 +16,7 @@ use super::files::Files;
 use super::spill::Pipeline;
 use super::{Large, area, record};
 use crate::participant::RANGE;
+use crate::planted::Bug;
 use crate::{Result, TxnDb, key};
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when
@@ -136,13 +139,23 @@ async fn send(db: &Arc<TxnDb>, batch: WriteBatch) -> Result<()> {
 /// of others are removed. Returns when reads are right; the work goes on in the background.
 pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
     let snapshot = db.backend.snapshot();
-    let mut committed = Vec::new();
     for (id, record) in record::all(&snapshot, RANGE)? {
         let large = Large::restored(id, record.tag, record.ts, record.extent);
         db.participant.large.add(large.clone());
         finish_later(db, &large);
-        committed.push(id);
     }
+    if db.participant.planted.has(Bug::LeftoversSoughtLate) {
+        let late = db.clone();
+        db.backend.spawn(Box::new(move || drop(remove_lost(&late, &late.backend.snapshot()))));
+        return Ok(());
+    }
+    remove_lost(db, &snapshot)
+}
+
+/// Removes the areas that have no record in `snapshot`. It has to be from before this lease's first transaction: an open
+/// one has no record either.
+fn remove_lost(db: &Arc<TxnDb>, snapshot: &AnySnapshot) -> Result<()> {
+    let committed: Vec<u64> = record::all(snapshot, RANGE)?.into_iter().map(|(id, _)| id).collect();
     let span = area::all(RANGE);
     let mut iter = snapshot.iter(Space::Intent, &span, ReadMode::Block)?;
     let mut valid = iter.seek_ge(&span.lo)?;

@@ -6,23 +6,13 @@ use futures::executor::block_on;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
-use super::TestNode;
-use crate::{Direction, Key, KvBlock, Limits, ReadView, Span, TxnDb, TxnOptions};
+use super::{TestNode, key, table};
+use crate::{Direction, KvBlock, Limits, ReadView, Span, TxnDb, TxnOptions};
 
 const KEYS: u32 = 600;
 
-fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(7, 0);
-    key.extend_from_slice(&n.to_be_bytes());
-    Key::from(key)
-}
-
 fn number(key: &[u8]) -> u32 {
     u32::from_be_bytes(key[key.len() - 4..].try_into().unwrap())
-}
-
-fn table() -> Span {
-    storage::key::prefix_span(&storage::key::table_prefix(7, 0))
 }
 
 /// Puts or deletes keys in one transaction.

@@ -7,10 +7,9 @@ use futures::executor::block_on;
 use storage::engine::mem::MemEngine;
 use storage::engine::{Engine, Iter, ReadMode, Snapshot, Space};
 
-use super::TestNode;
+use super::{TestNode, key, table};
 use crate::{
-    Direction, Error, Isolation, Key, KvBlock, Limits, LockMode, ReadView, Span, TxnDb, TxnOptions,
-    WaitPolicy,
+    Direction, Error, Isolation, KvBlock, Limits, LockMode, ReadView, Span, TxnDb, TxnOptions, WaitPolicy,
 };
 
 const TTL: Duration = Duration::from_secs(600);
@@ -18,16 +17,6 @@ const ROWS: u32 = 100;
 
 fn limits() -> Limits {
     Limits { gc_ttl: TTL, gc_bytes: 0, buffer_bytes: 64 << 10, chunk_bytes: 1 << 10, ..Limits::default() }
-}
-
-fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(7, 0);
-    key.extend_from_slice(&n.to_be_bytes());
-    Key::from(key)
-}
-
-fn table() -> Span {
-    storage::key::prefix_span(&storage::key::table_prefix(7, 0))
 }
 
 /// Writes every row in one transaction; `None` deletes them.

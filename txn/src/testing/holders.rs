@@ -6,9 +6,9 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::executor::block_on;
 
-use super::TestNode;
+use super::{TestNode, key};
 use crate::{
-    Error, Key, Limits, Load, LockMode, Locked, Result, RunWrite, Transaction, TxnDb, TxnOptions, WaitPolicy,
+    Error, Limits, Load, LockMode, Locked, Result, RunWrite, Transaction, TxnDb, TxnOptions, WaitPolicy,
 };
 
 const WAIT: WaitPolicy = WaitPolicy::Wait { timeout: None };
@@ -16,12 +16,6 @@ const WAIT: WaitPolicy = WaitPolicy::Wait { timeout: None };
 /// Everything that a transaction holds goes to its area with a spill.
 fn limits() -> Limits {
     Limits { few_locks: 0, ..Limits::default() }
-}
-
-fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(7, 0);
-    key.extend_from_slice(&n.to_be_bytes());
-    Key::from(key)
 }
 
 fn begin(db: &Arc<TxnDb>) -> Transaction {

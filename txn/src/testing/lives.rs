@@ -9,7 +9,7 @@
 //!
 //! `make sim` runs many seeds and says what they have covered; `PHANTOM_SEED=n` runs one.
 
-use std::panic::resume_unwind;
+use std::panic::{catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
@@ -26,6 +26,7 @@ use super::machine::{Ground, Machine};
 use super::model::{History, check, client, collector};
 use super::report::Report;
 use crate::across::steps::left_behind;
+use crate::planted::Bug;
 use crate::{Limits, TxnDb};
 
 const SEEDS: u64 = 20;
@@ -82,15 +83,25 @@ fn transactions_survive_the_lives_of_a_node() {
     }
 }
 
+/// Among the seeds that pass without it. A transaction misses its own writes, or the reference a committed one's.
+#[test]
+fn a_start_that_takes_open_transactions_for_lost_ones_is_caught() {
+    let fails = |seed: &u64| match catch_unwind(|| run(*seed, Some(Bug::LeftoversSoughtLate))) {
+        Ok(ended) => ended.inspect_err(|violation| eprintln!("{violation}")).is_err(),
+        Err(panic) => panic.downcast_ref::<String>().is_some_and(|text| text.contains("own write of")),
+    };
+    eprintln!("seed {}", (0..SEEDS).find(fails).expect("no seed shows it"));
+}
+
 /// Runs a seed, some twice, and sees to it that it shows something.
 fn covered(seed: u64) -> Report {
     let _named = Named(seed);
-    let report = run(seed).unwrap_or_else(|violation| panic!("{violation}"));
+    let report = run(seed, None).unwrap_or_else(|violation| panic!("{violation}"));
     let (commits, tried) = (report.get("commits"), report.get("commits tried"));
     assert!(commits >= LEAST_COMMITS, "{commits} commits only");
     assert!(commits * 100 >= tried * LEAST_PERCENT, "{commits} commits of {tried}");
     if seed.is_multiple_of(REPLAYED) {
-        assert_eq!(run(seed).as_ref(), Ok(&report), "it does something else when it runs again");
+        assert_eq!(run(seed, None).as_ref(), Ok(&report), "it does something else when it runs again");
     }
     report
 }
@@ -106,7 +117,7 @@ impl Drop for Named {
     }
 }
 
-fn run(seed: u64) -> Result<Report, String> {
+fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     let mut rng = StdRng::seed_from_u64(seed);
     let limits = Limits {
         cache_bytes: [0, 1 << 18, 1 << 22][rng.random_range(0..3)],
@@ -119,6 +130,7 @@ fn run(seed: u64) -> Result<Report, String> {
     };
     let mut world =
         World { rng, ground: Ground::new(seed, limits), next_range: FIRST_CHILD, report: Report::default() };
+    world.ground.bug = bug;
     let history = Arc::new(Mutex::new(History::of_lives()));
     while world.ground.clock.now() < TIME {
         let (machine, db) = world.start()?;

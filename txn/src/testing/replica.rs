@@ -11,19 +11,9 @@ use storage::engine::mem::MemEngine;
 use storage::engine::{Engine as _, Space, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 
-use super::TestNode;
+use super::{TestNode, key, table};
 use crate::participant::RANGE;
-use crate::{Error, Fence, Key, Limits, Replica, Span, Stamp, Transaction, TxnDb, TxnOptions};
-
-fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(7, 0);
-    key.extend_from_slice(&n.to_be_bytes());
-    Key::from(key)
-}
-
-fn table() -> Span {
-    storage::key::prefix_span(&storage::key::table_prefix(7, 0))
-}
+use crate::{Error, Fence, Limits, Replica, Stamp, Transaction, TxnDb, TxnOptions};
 
 fn writing(db: &Arc<TxnDb>, keys: impl IntoIterator<Item = u32>, row: &'static str) -> Transaction {
     let mut txn = db.begin(TxnOptions::default());

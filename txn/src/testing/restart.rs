@@ -6,22 +6,15 @@ use futures::FutureExt;
 use futures::executor::block_on;
 use storage::engine::mem::MemEngine;
 
-use super::TestNode;
+use super::{TestNode, key, table};
 use crate::{
-    Direction, Key, KvBlock, Limits, Load, LockMode, RunWrite, Span, Transaction, TxnDb, TxnOptions,
-    WaitPolicy,
+    Direction, Key, KvBlock, Limits, Load, LockMode, RunWrite, Transaction, TxnDb, TxnOptions, WaitPolicy,
 };
 
 const ROWS: u32 = 500;
 
 fn limits() -> Limits {
     Limits { buffer_bytes: 4 << 10, file_bytes: 1 << 10, ..Limits::default() }
-}
-
-fn key(n: u32) -> Key {
-    let mut key = storage::key::table_prefix(7, 0);
-    key.extend_from_slice(&n.to_be_bytes());
-    Key::from(key)
 }
 
 /// Writes every row, as a statement of many blocks does.
@@ -40,8 +33,7 @@ fn write_all(db: &Arc<TxnDb>, row: &'static str) -> Transaction {
 }
 
 fn rows(db: &Arc<TxnDb>) -> Vec<String> {
-    let table = storage::key::prefix_span(&storage::key::table_prefix(7, 0));
-    let mut scan = db.view(db.snapshot_ts()).scan(Span { lo: table.lo, hi: table.hi }, Direction::Forward);
+    let mut scan = db.view(db.snapshot_ts()).scan(table(), Direction::Forward);
     let (mut block, mut rows) = (KvBlock::new(), vec![]);
     while block_on(scan.next_block(64, 1 << 20, &mut block)).unwrap() {
         rows.extend(block.iter().map(|(_, row)| String::from_utf8_lossy(row).into_owned()));
@@ -185,8 +177,7 @@ fn a_view_sees_earlier_writes_wherever_they_go() {
     (0..ROWS).for_each(|n| txn.put(key(n), "first".into()));
     txn.start_statement();
     let view = txn.view();
-    let table = storage::key::prefix_span(&storage::key::table_prefix(7, 0));
-    let mut scan = view.scan(table, Direction::Forward);
+    let mut scan = view.scan(table(), Direction::Forward);
     let (mut block, mut seen) = (KvBlock::new(), 0);
     while block_on(scan.next_block(50, 1 << 20, &mut block)).unwrap() {
         for (at, row) in block.iter() {
