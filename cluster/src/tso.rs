@@ -54,6 +54,11 @@ impl Tso {
         Ts(self.last.load(SeqCst))
     }
 
+    /// The time that timestamps follow.
+    pub fn clock(&self) -> Ts {
+        Ts::from_millis(self.env.wall_millis())
+    }
+
     /// A timestamp above every one given out before. Waits (on the calling thread) only when the limit
     /// is reached, which takes a log that has not answered for about two seconds.
     pub fn next(&self) -> Result<Ts> {

@@ -74,3 +74,45 @@ async fn as_of_system_time_shows_rows_and_definitions_of_then() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_moment_within_a_pause_reads_the_same_after_later_commits_and_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client.batch_execute("create table t (id int primary key); insert into t values (1)").await.unwrap();
+    // Longer than timestamps follow the clock on a node that is idle.
+    let pause = "select pg_sleep(2.2)";
+    client.batch_execute(pause).await.unwrap();
+    assert_eq!(one(&client, "select id from t as of system time '-1s'").await, "1");
+    assert_eq!(
+        client.query_one("select id from t as of system time '-0s'", &[]).await.unwrap().get::<_, i32>(0),
+        1
+    );
+
+    // Nobody has read this one before the commit that ends the pause.
+    client.batch_execute(pause).await.unwrap();
+    let then = one(&client, "select now() - interval '0.1s'").await;
+    client.batch_execute("update t set id = 2").await.unwrap();
+    let query = format!("select id from t as of system time '{then}'");
+    assert_eq!(one(&client, &query).await, "1");
+    drop(client);
+    server.shutdown().await.unwrap();
+
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client.batch_execute("alter table t rename id to other; update t set other = 3").await.unwrap();
+    assert_eq!(one(&client, &query).await, "1");
+    client.batch_execute(&format!("begin read only as of system time '{then}'")).await.unwrap();
+    assert_eq!(one(&client, "select id from t").await, "1");
+    drop(client);
+    server.shutdown().await.unwrap();
+
+    // What was before the new name is not known any more.
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let unknown = "72000 AS OF SYSTEM TIME lies before the oldest definitions that are known";
+    assert_eq!(ask(&client, &query).await.unwrap_err(), unknown);
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -86,7 +86,7 @@ impl SqlNode {
         }
         let node = Arc::new(SqlNode {
             statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
-            catalog: Arc::new(catalog),
+            catalog: Arc::new(catalog.since_last_change(&db).await?),
             prepared: Arc::new(PreparedTransactions::load(&db).await?),
             jobs: Arc::new(Jobs::load(&db).await?),
             xids: Xids::start(&db).await?,

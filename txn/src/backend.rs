@@ -38,6 +38,10 @@ pub(crate) type Proposed = BoxFuture<'static, Result<(), Refused>>;
 pub(crate) trait Backend: Send + Sync + 'static {
     /// A timestamp above every one given out before.
     fn next_ts(&self) -> Result<Ts>;
+    /// The time that timestamps follow; zero if they follow none.
+    fn clock(&self) -> Ts {
+        Ts::ZERO
+    }
     /// The engine below. Only batches of the log change what it shows.
     fn engine(&self) -> &AnyEngine;
     /// Everything applied so far.

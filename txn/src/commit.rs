@@ -91,6 +91,10 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
 
 async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     let planted = &db.participant.planted;
+    let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
+    if !is_unlogged {
+        db.keep_time().await;
+    }
     let latched = if planted.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
     let (slot, latches) = loop {
         let slot = CommitSlot::new();
@@ -113,7 +117,7 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     if work.writes.iter().all(Write::is_nothing) {
         return Ok(ts);
     }
-    if work.keys.iter().all(|key| storage::key::is_unlogged(key)) {
+    if is_unlogged {
         latches.keep();
         unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot }).await?;
         return Ok(ts);

@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::Ts;
-use storage::engine::{Collected, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
+use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
 
 use crate::across::{self, Resolver};
 use crate::backend::Backend;
+use crate::cursor::Cursor;
 use crate::gc::History;
 use crate::key::{self, Coverage};
 use crate::large::{self, resolve};
@@ -95,6 +96,27 @@ impl TxnDb {
     /// millisecond.
     pub fn approx_bytes(&self, span: &Span) -> Result<u64> {
         Ok(self.backend.engine().approx_bytes(span)?)
+    }
+
+    /// From which snapshot on a span holds what it holds now, as far as the safe point lets anybody look back. For a
+    /// caller that knows of no commit under way there; reads all of the span.
+    pub async fn last_change(self: &Arc<Self>, span: Span) -> Result<Ts> {
+        let db = self.clone();
+        off_thread(move || {
+            // The list before the snapshot: what is resolved in between is in the data space.
+            let unresolved = db.participant.large.unresolved(Ts::MAX);
+            let touching = unresolved.iter().filter(|large| large.touches(&span));
+            let mut last = touching.filter_map(|large| large.committed()).max().unwrap_or(Ts::ZERO);
+            let snapshot = db.backend.snapshot();
+            let mut cursor =
+                Cursor::open(&snapshot, &span, Direction::Forward, Ts::MAX, None, ReadMode::Block)?;
+            while let Some((_, ts, _)) = cursor.current()? {
+                last = last.max(ts);
+                cursor.advance()?;
+            }
+            Ok(last)
+        })
+        .await
     }
 
     pub fn metrics(&self) -> TxnMetrics {

@@ -19,7 +19,7 @@
 //!
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A
 //! transaction can leave its session and survive a restart (`prepared`); what it has read stays `reserved`.
-//! A node that does not lead reads as a `replica`.
+//! A node that does not lead reads as a `replica`. Who reads the past needs timestamps that tell the time (`clock`).
 //!
 //! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle
 //! and nowhere else; a reader raises the high-water mark, then looks at the commits under way, then
@@ -30,6 +30,7 @@ mod backend;
 mod block;
 mod buffer;
 mod bulk;
+mod clock;
 mod commit;
 mod cursor;
 mod db;

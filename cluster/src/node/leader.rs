@@ -39,6 +39,11 @@ impl Leader {
         if self.lease.is_over() { Err(ProposeError::LeadLost.into()) } else { next }
     }
 
+    /// The time that timestamps follow.
+    pub fn clock(&self) -> Ts {
+        self.tso.clock()
+    }
+
     /// Replicates `batch` in a range: when the proposal answers `Ok`, the batch is durable in the logs of a majority,
     /// applied to the engine, and the handler has heard of it. Never blocks; dropping the proposal does
     /// not take the batch back.

@@ -20,6 +20,7 @@ struct Undo {
 
 /// The changes since the node's start that somebody may want to look behind.
 pub(super) struct History {
+    /// What the node has found at its start holds from here on.
     start: Ts,
     undo: Mutex<VecDeque<Undo>>,
 }
@@ -53,7 +54,7 @@ impl History {
         undo.push_back(Undo { committed, changes: undone });
     }
 
-    /// The catalog of a database as of a timestamp. `None`: it is older than the node's start.
+    /// The catalog of a database as of a timestamp. `None`: it is older than what the node found at its start.
     pub(super) fn as_of(&self, now: &All, database: Oid, ts: Ts) -> Option<Arc<CatalogSnapshot>> {
         let current = now.get(&database)?;
         let undo = self.undo.lock();

@@ -28,7 +28,7 @@ use storage::Ts;
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, table_prefix};
 use tokio::sync::{Mutex, Notify};
-use txn::{Key, KvBlock, ReadView, ToTheEnd, Transaction};
+use txn::{Key, KvBlock, ReadView, ToTheEnd, Transaction, TxnDb};
 
 const DESCRIPTORS: u64 = 1;
 const COUNTERS: u64 = 2;
@@ -79,6 +79,12 @@ impl CatalogStore {
         Ok(CatalogStore::new(databases, view.ts(), requirements))
     }
 
+    /// Lets what has just been loaded count from its last change on, for those who read the past.
+    pub(crate) async fn since_last_change(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
+        let start = db.last_change(catalog_span()).await.map_err(crate::txn_error)?;
+        Ok(CatalogStore { history: History::new(start), ..self })
+    }
+
     pub(crate) fn new(
         databases: HashMap<Oid, Arc<CatalogSnapshot>>,
         version: Ts,
@@ -104,9 +110,16 @@ impl CatalogStore {
         self.databases.load().get(&database).cloned()
     }
 
-    /// The catalog of a database as it was at `ts`; `None`: that is not known, since the node started later.
+    /// The catalog of a database as it was at `ts`; `None`: that is not known, since it changed again before the node started.
     pub fn as_of(&self, database: Oid, ts: Ts) -> Option<Arc<CatalogSnapshot>> {
         self.history.as_of(&self.databases.load(), database, ts)
+    }
+
+    /// Waits until `as_of` knows of all commits up to `ts`, which is sealed.
+    pub(crate) async fn await_published(&self, ts: Ts) {
+        if self.last_published() < ts.0 {
+            drop(self.committing.lock().await);
+        }
     }
 
     pub fn last_published(&self) -> u64 {

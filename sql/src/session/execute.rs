@@ -179,7 +179,8 @@ impl Session {
             return Some(begun.map(|tag| Step::Done(tag.to_owned())));
         }
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
-        if prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some()) {
+        let enters_past = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
+        if enters_past || self.txn.unsealed.is_some() {
             return None;
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;

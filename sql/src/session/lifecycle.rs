@@ -297,6 +297,7 @@ impl Session {
         self.txn.undo = Some(self.settings.layers());
         self.txn.has_queried = false;
         self.txn.reads_past = false;
+        self.txn.unsealed = None;
     }
 
     /// The store's transaction for a statement that is about to run or to be planned.

@@ -1,5 +1,8 @@
 //! Reading the past (AS OF SYSTEM TIME) and another transaction's snapshot (SET TRANSACTION SNAPSHOT): the transaction
 //! gets its snapshot from elsewhere, and the definitions of that moment with it.
+//!
+//! The past is entered in two steps, since planning cannot wait: `read_past` gives snapshot and definitions, and before
+//! the first row is read `seal_past` sees to it that nothing commits at or below the moment any more.
 
 use super::lifecycle::Session;
 use super::run;
@@ -11,9 +14,17 @@ use crate::parse::{Isolation, Statement, TransactionModes};
 use crate::shared::Phase;
 use crate::types::Datum;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::Ts;
+
+/// A moment that a transaction has entered and not sealed yet.
+#[derive(Clone, Copy)]
+pub(super) struct Unsealed {
+    ts: Ts,
+    /// `CatalogStore::last_published` before its definitions were looked up.
+    published: u64,
+}
 
 impl Session {
     /// A statement with AS OF SYSTEM TIME reads in a transaction of its own.
@@ -28,27 +39,25 @@ impl Session {
     }
 
     /// BEGIN AS OF SYSTEM TIME.
-    pub(super) fn begin_past(&mut self, modes: &TransactionModes, moment: &str) -> Result<()> {
+    pub(super) async fn begin_past(&mut self, modes: &TransactionModes, moment: &str) -> Result<()> {
         if modes.read_only == Some(false) {
             let message = "a transaction AS OF SYSTEM TIME cannot be READ WRITE";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
-        self.read_past(moment)
+        self.read_past(moment)?;
+        self.seal_past().await
     }
 
     /// From here on the transaction reads what was committed at a moment, and changes nothing.
-    pub(super) fn read_past(&mut self, moment: &str) -> Result<()> {
+    fn read_past(&mut self, moment: &str) -> Result<()> {
         let ts = self.moment(moment)?;
-        let newest = self.node.db.snapshot_ts();
-        if ts > newest {
+        if ts > self.node.db.clock().max(self.node.db.snapshot_ts()) {
             let message = "AS OF SYSTEM TIME lies in the future";
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
                 .with_hint("An interval is added to the time of now: write '-10s' for ten seconds ago."));
         }
-        let catalog = self.node.catalog.as_of(self.info.database, ts);
-        let catalog = catalog.ok_or_else(|| {
-            too_old("AS OF SYSTEM TIME lies before the start of the server, or of the database")
-        })?;
+        let published = self.node.catalog.last_published();
+        let catalog = self.catalog_at(ts)?;
         let modes = Modes { isolation: Isolation::RepeatableRead, read_only: true, ..self.txn.modes };
         self.read_at(ts, catalog, modes).map_err(|error| match error.code() {
             SqlState::SNAPSHOT_TOO_OLD => {
@@ -60,7 +69,34 @@ impl Session {
             _ => error,
         })?;
         self.txn.reads_past = true;
+        self.txn.unsealed = Some(Unsealed { ts, published });
         Ok(())
+    }
+
+    /// Makes rows and definitions of the transaction's moment final.
+    pub(super) async fn seal_past(&mut self) -> Result<()> {
+        let Some(Unsealed { ts, published }) = self.txn.unsealed else { return Ok(()) };
+        self.with_context(async move |cx| {
+            cx.node.db.seal(ts).await.map_err(txn_error)?;
+            cx.node.catalog.await_published(ts).await;
+            Ok(())
+        })
+        .await?;
+        if self.node.catalog.last_published() != published {
+            let catalog = self.catalog_at(ts)?;
+            self.txn.handle.as_mut().expect("it has just been lent").refresh_catalog(&catalog);
+        }
+        self.txn.unsealed = None;
+        Ok(())
+    }
+
+    fn catalog_at(&self, ts: Ts) -> Result<Arc<CatalogSnapshot>> {
+        self.node.catalog.as_of(self.info.database, ts).ok_or_else(|| {
+            too_old("AS OF SYSTEM TIME lies before the oldest definitions that are known").with_detail(
+                "They go back to the creation of the database, or to their last change before the server's start \
+                 or a failover.",
+            )
+        })
     }
 
     fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {

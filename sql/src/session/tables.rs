@@ -26,6 +26,9 @@ impl Session {
         if let Some(statement) = &prepared.statement {
             self.enter_past(statement)?;
         }
+        if self.txn.unsealed.is_some() {
+            Box::pin(self.seal_past()).await?;
+        }
         loop {
             let plan = prepared.runs()?;
             if !self.lock_now(plan)? {

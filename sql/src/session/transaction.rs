@@ -4,6 +4,7 @@
 //! This is the state alone: `lifecycle` moves the store's transaction along with it.
 
 use super::deferred::DeferredList;
+use super::past::Unsealed;
 use super::watch::Watcher;
 use crate::exec::access::{Savepoint, TxnHandle};
 use crate::info::identity::Modes;
@@ -37,6 +38,7 @@ pub struct SessionTxn {
     pub(super) has_queried: bool,
     /// AS OF SYSTEM TIME.
     pub(super) reads_past: bool,
+    pub(super) unsealed: Option<Unsealed>,
     /// Ends the session after `transaction_timeout`.
     pub(super) timeout: Option<Watcher>,
 }
@@ -53,6 +55,7 @@ impl Default for SessionTxn {
             start: 0,
             has_queried: false,
             reads_past: false,
+            unsealed: None,
             timeout: None,
         }
     }

@@ -72,7 +72,7 @@ impl Session {
         match &**statement {
             SessionStatement::Begin { modes, start } => {
                 if let Some(moment) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {
-                    self.begin_past(modes, moment)?;
+                    Box::pin(self.begin_past(modes, moment)).await?;
                 }
                 done(self.begin(modes, *start)?)
             }

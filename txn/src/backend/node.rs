@@ -20,6 +20,10 @@ impl Backend for Leader {
         })
     }
 
+    fn clock(&self) -> Ts {
+        Leader::clock(self)
+    }
+
     fn engine(&self) -> &AnyEngine {
         Node::engine(self)
     }

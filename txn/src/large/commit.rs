@@ -42,6 +42,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
     let (validated, checked) = (db.clone(), large.clone());
     off_thread(move || validate(&validated, &checked, snapshot)).await?;
+    db.keep_time().await;
     let ts = stamp(&db, &large)?;
     let required = txn.take_required();
     let spans = std::mem::take(&mut txn.required_spans);

@@ -289,6 +289,10 @@ impl Backend for Machine {
         next.ok_or_else(|| Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
     }
 
+    fn clock(&self) -> Ts {
+        self.tso.clock()
+    }
+
     fn engine(&self) -> &AnyEngine {
         &self.engine
     }

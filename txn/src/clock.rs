@@ -1,0 +1,57 @@
+//! Timestamps as times of day, for those who read the past.
+//!
+//! The oracle follows the clock only below a limit that is in the log, and an idle node stores none. So after a pause its
+//! next value lies where the pause began, and asking for that value is what makes it store a new limit. Both a reader of
+//! a moment within the pause and the commit that ends the pause wait for that.
+
+use storage::Ts;
+use storage::engine::WriteBatch;
+
+use crate::{Error, Result, TxnDb};
+
+/// How far a commit's timestamp may lie behind the clock. A node that commits more often than this asks nothing.
+const MOST_LAG_MILLIS: u64 = 10;
+/// Limits that a reader waits for. One is enough unless the clock steps back or the log takes seconds.
+const MOST_LIMITS: usize = 4;
+
+impl TxnDb {
+    /// The time of this node's clock. Timestamps are ahead of it after a leader whose clock was, and for a moment after a
+    /// start.
+    pub fn clock(&self) -> Ts {
+        self.backend.clock()
+    }
+
+    /// From now on no commit takes a timestamp at or below `ts`, under whichever lease and clock. It must not lie above
+    /// both `clock` and `snapshot_ts`. May wait for the log.
+    pub async fn seal(&self, ts: Ts) -> Result<()> {
+        for _ in 0..MOST_LIMITS {
+            if self.has_passed(ts)? {
+                return Ok(());
+            }
+            self.await_limit().await?;
+        }
+        Err(Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
+    }
+
+    /// Before a commit takes its timestamp: one from before a pause would show it to readers of moments when it had not
+    /// happened.
+    pub(crate) async fn keep_time(&self) {
+        let recent = Ts::from_millis(self.clock().millis().saturating_sub(MOST_LAG_MILLIS));
+        if matches!(self.has_passed(recent), Ok(false)) {
+            // What fails here fails the commit's own proposal too, which knows what that means for it.
+            let _ = self.await_limit().await;
+        }
+    }
+
+    fn has_passed(&self, ts: Ts) -> Result<bool> {
+        Ok(self.snapshot_ts() >= ts || self.backend.next_ts()? >= ts)
+    }
+
+    /// The limit that the oracle has asked for stands in the same log, before this empty batch.
+    async fn await_limit(&self) -> Result<()> {
+        match self.backend.replicate(cluster::keys::META.into(), WriteBatch::new).await {
+            Err(Error::OutcomeUnknown) => Err(Error::LeadLost),
+            ended => ended.map(drop),
+        }
+    }
+}

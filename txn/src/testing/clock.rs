@@ -1,0 +1,84 @@
+//! Moments of the past under the shipped oracle, with pauses and with clocks that disagree.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::executor::block_on;
+use storage::Ts;
+
+use super::machine::{Ground, Machine};
+use super::{TestNode, key, table};
+use crate::{Limits, TxnDb, TxnOptions};
+
+const MINUTE: u64 = 60_000_000;
+
+fn drive<T>(machine: &Machine, work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    let turn = |_| {
+        (&mut work).now_or_never().or_else(|| {
+            machine.advance(u32::MAX);
+            None
+        })
+    };
+    (0..1000).find_map(turn).expect("it waits for nothing but the node")
+}
+
+fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Ts {
+    let mut txn = db.begin(TxnOptions::default());
+    txn.put(key(1), row.into());
+    drive(machine, txn.commit()).unwrap().ts.unwrap()
+}
+
+fn read(machine: &Machine, db: &Arc<TxnDb>, moment: Ts) -> String {
+    drive(machine, db.seal(moment)).unwrap();
+    String::from_utf8(block_on(db.view(moment).get(&key(1))).unwrap().unwrap().to_vec()).unwrap()
+}
+
+#[test]
+fn a_commit_after_a_pause_has_the_time_at_which_it_happened() {
+    for buffer_bytes in [1 << 20, 1] {
+        let ground = Ground::new(1, Limits { buffer_bytes, ..Limits::default() });
+        let (machine, db) = Machine::start(&ground, None).unwrap();
+        write(&machine, &db, "old");
+        ground.clock.pass(MINUTE);
+        let within = db.clock();
+        ground.clock.pass(MINUTE);
+        assert_eq!(write(&machine, &db, "new").millis(), db.clock().millis());
+        assert_eq!(read(&machine, &db, within), "old");
+    }
+}
+
+#[test]
+fn a_moment_that_was_read_stays_as_it_was_under_a_leader_whose_clock_is_behind() {
+    let mut ground = Ground::new(1, Limits::default());
+    let (machine, db) = Machine::start(&ground, None).unwrap();
+    write(&machine, &db, "old");
+    ground.clock.pass(60 * MINUTE);
+    let moment = db.clock();
+    assert_eq!(read(&machine, &db, moment), "old");
+    machine.kill();
+    ground.cut_power();
+
+    ground.clock = Arc::default();
+    ground.clock.pass(MINUTE);
+    let (machine, db) = Machine::start(&ground, None).unwrap();
+    assert!(db.clock() < moment && write(&machine, &db, "new") > moment);
+    assert_eq!([read(&machine, &db, db.clock()), read(&machine, &db, moment)], ["old", "old"]);
+}
+
+#[test]
+fn the_last_change_of_a_span_may_be_a_deletion_or_not_moved_yet() {
+    let (node, db) = TestNode::start(&Limits { buffer_bytes: 4 << 10, ..Limits::default() });
+    let last = || block_on(db.last_change(table())).unwrap();
+    assert_eq!(last(), Ts::ZERO);
+    let mut large = db.begin(TxnOptions::default());
+    (0..500).for_each(|n| large.put(key(n), "large".into()));
+    let ts = block_on(large.commit()).unwrap().ts.unwrap();
+    assert_eq!((db.gauges().large_txns, last()), (1, ts));
+    node.run_jobs();
+    assert_eq!((db.gauges().large_txns, last()), (0, ts));
+    let mut small = db.begin(TxnOptions::default());
+    small.delete(key(7));
+    assert_eq!(block_on(small.commit()).unwrap().ts, Some(last()));
+}
