@@ -1,6 +1,6 @@
 //! Definitions that change while other sessions use the table.
 
-use crate::support::{connect, options, start};
+use crate::support::{connect, one, options, start};
 use server::start::Server;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -166,6 +166,37 @@ async fn an_index_that_is_being_built_answers_no_foreign_key() {
     let error = client.execute("delete from parent where v = '1'", &[]).await.unwrap_err();
     assert_eq!(error.as_db_error().unwrap().code().code(), "23503");
     assert_eq!(change.end().await, None);
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_goes_on_after_a_restart_knows_how_many_rows_there_are() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let table = "create table t (id int primary key, v int); insert into t select n, n from generate_series(1, 2000) n";
+    client.batch_execute(table).await.unwrap();
+    client.batch_execute("analyze t").await.unwrap();
+    let change = Change::begin(&server, "create unique index on t (v)").await;
+    // The job gets as far as the row whose key this one holds.
+    client
+        .batch_execute("begin; insert into t values (9999, 1900); prepare transaction 'holds'")
+        .await
+        .unwrap();
+    change.writer.batch_execute("rollback").await.unwrap();
+    while one(&client, "select tuples_done > 0 from pg_jobs").await != "t" {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    drop((client, change));
+    server.shutdown().await.unwrap();
+
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    assert_eq!(
+        one(&client, "select tuples_done between 1 and 1900, tuples_total from pg_jobs").await,
+        "t|2000"
+    );
     drop(client);
     server.shutdown().await.unwrap();
 }

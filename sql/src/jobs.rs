@@ -38,6 +38,12 @@ const RETRY: Duration = Duration::from_secs(5);
 
 /// From now on no job of the node stays without a driver.
 pub(crate) fn start(node: &Arc<SqlNode>) {
+    // Also for the paused ones: the estimate is not in a job's row.
+    for job in node.jobs.list() {
+        if let Err(error) = backfill::estimate(node, &job) {
+            tracing::warn!(%error, job = job.record().id.0, "the rows of a job could not be estimated");
+        }
+    }
     // The node may go while nobody rings.
     let (jobs, node) = (node.jobs.clone(), Arc::downgrade(node));
     tokio::spawn(async move {

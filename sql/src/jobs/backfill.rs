@@ -54,11 +54,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     }
     let info = SessionInfo::of_absent_owner(&catalog, table.owner);
     if record.rows == 0 {
-        let rows = match node.statistics.of(&codec.table) {
-            Some(known) => known.rows,
-            None => node.statistics.guess(&node.db.view(node.db.snapshot_ts()), &codec.span())?,
-        };
-        job.progress.lock().rows = rows as u64;
+        estimate(node, job)?;
     }
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
     let Some(record) = filler.block(record).await? else { return Ok(Step::Last) };
@@ -67,6 +63,20 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     }
     *job.record.lock() = record;
     Ok(Step::More)
+}
+
+/// Notes about how many rows the job's table has, if that is still there.
+pub(super) fn estimate(node: &SqlNode, job: &Job) -> Result<()> {
+    let JobRecord { database, table, .. } = job.record();
+    let catalog = node.catalog.snapshot(database).filter(|catalog| catalog.table(table).is_some());
+    let Some(catalog) = catalog else { return Ok(()) };
+    let codec = TableCodec::of(&catalog, table)?;
+    let rows = match node.statistics.of(&codec.table) {
+        Some(known) => known.rows,
+        None => node.statistics.guess(&node.db.view(node.db.snapshot_ts()), &codec.span())?,
+    };
+    job.progress.lock().rows = rows as u64;
+    Ok(())
 }
 
 /// What is to be written of a row, each with its index.
