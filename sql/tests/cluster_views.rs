@@ -66,7 +66,11 @@ async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() 
         "node 2|::1|NULL|2|streaming|quorum\nnode 4|NULL|localhost|4|streaming|async"
     );
     assert_eq!(client.rows("TABLE pg_ranges").await, r"2|\x03ff|NULL|1|{1,2,3}|{}|17|4096");
+    let behind = "SELECT pg_current_wal_lsn(), flush_lsn, pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn)
+                  FROM pg_stat_replication";
+    assert_eq!(client.rows(behind).await, "0/11|0/F|2\n0/11|0/D|4");
     client.rows("SET ROLE ann").await;
+    assert_eq!(client.rows(behind).await, "0/11|NULL|NULL\n0/11|NULL|NULL");
     assert_eq!(
         client.rows(standbys).await,
         "node 2|NULL|NULL|NULL|NULL|NULL\nnode 4|NULL|NULL|NULL|NULL|NULL"

@@ -6,6 +6,7 @@ use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, optional};
 use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
 use crate::shared::{NodeRole, NodeRow, RangeRow};
+use crate::types::money::lsn;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 use std::net::IpAddr;
@@ -66,8 +67,10 @@ pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
     Ok(ranges.iter().map(row).collect())
 }
 
-/// The followers that live, as PostgreSQL shows the standbys that are connected. There is no one log to give positions in.
+/// The followers that live, as PostgreSQL shows the standbys that are connected. The leader knows only what each has
+/// synced: that is all four positions.
 pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let current = cx.session.node.as_ref().map_or(0, |node| node.cluster.log_position());
     let row = |node: &NodeRow| {
         let mut known = vec![("application_name", name(format!("node {}", node.id)))];
         if reads_all(cx) {
@@ -77,6 +80,10 @@ pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec
                 ("sync_priority", Datum::Int4(i32::from(votes))),
                 ("sync_state", name(if votes { "quorum" } else { "async" })),
             ]);
+            let synced = node.lag.map_or(Datum::Null, |lag| lsn(current.saturating_sub(lag)));
+            known.extend(
+                ["sent_lsn", "write_lsn", "flush_lsn", "replay_lsn"].map(|column| (column, synced.clone())),
+            );
             known.extend(client(cx, node).into_iter().flatten());
         }
         named(view, &known)

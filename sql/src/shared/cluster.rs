@@ -20,6 +20,13 @@ pub trait Cluster: Send + Sync {
     fn has_follower(&self) -> bool;
 }
 
+impl dyn Cluster {
+    /// What stands for a place in PostgreSQL's one log: the entries that this node has applied, of all ranges together.
+    pub(crate) fn log_position(&self) -> u64 {
+        self.ranges().iter().map(|range| range.applied_index).sum()
+    }
+}
+
 impl Debug for dyn Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Cluster")

@@ -5,6 +5,7 @@ use crate::catalog::{virtual_table, virtual_table_by_oid};
 use crate::kernels::args::array;
 use crate::pgcatalog::comment;
 use crate::types::Datum;
+use crate::types::money::lsn;
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
@@ -13,6 +14,9 @@ pub(super) const TABLE: Table = &[
     ("getdatabaseencoding", |_, _| Ok(Datum::text("UTF8"))),
     ("oidvectortypes", oidvector_types),
     ("pg_client_encoding", |_, _| Ok(Datum::text("UTF8"))),
+    ("pg_current_wal_flush_lsn", log_position),
+    ("pg_current_wal_insert_lsn", log_position),
+    ("pg_current_wal_lsn", log_position),
     ("pg_get_userbyid", user_by_id),
     ("pg_is_wal_replay_paused", |_, _| {
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "recovery is not in progress")
@@ -105,6 +109,10 @@ const ENCODINGS: [&str; 42] = [
     "JOHAB",
     "SHIFT_JIS_2004",
 ];
+
+fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    Ok(cx.session.node.as_ref().map_or(Datum::Null, |node| lsn(node.cluster.log_position())))
+}
 
 fn encoding_to_char(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let found = usize::try_from(int4(args, 0)?).ok().and_then(|at| ENCODINGS.get(at));
