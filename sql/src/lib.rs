@@ -8,7 +8,7 @@
 //! | Layer | Modules |
 //! |---|---|
 //! | Sessions | `start` opens a node, `saga_runner` drives sagas, `session` is one connection |
-//! | Statements | `follower` (queries that run on another node), `copy`, `dispatch`, `saga`, `plpgsql`, `ddl`, `jobs` (online schema changes), `explain` |
+//! | Statements | `copy`, `follower` (queries that run on another node), `dispatch`, `saga`, `plpgsql`, `ddl`, `jobs` (online schema changes), `explain` |
 //! | Execution | `exec`, `analyze`, `node` (what executors share) |
 //! | Planning | `plan`, `table` (rows as keys and values), `expr` (compiled expressions) |
 //! | Introspection | `system` (functions that need session or catalog), `pgcatalog` (system catalogs as tables) |

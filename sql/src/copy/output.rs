@@ -7,6 +7,7 @@ use super::plan::{CopyColumn, CopyPlan};
 use crate::dispatch::{self, Execution};
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::CallContext;
+use crate::follower::Shipped;
 use crate::parse::CopyHeader;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError};
@@ -63,6 +64,8 @@ pub enum CopyStep {
 pub struct CopyOut {
     plan: Arc<CopyPlan>,
     execution: Execution,
+    /// Gives the rows in place of `execution`.
+    shipped: Option<Box<Shipped>>,
     begun: bool,
     rows: u64,
 }
@@ -70,7 +73,17 @@ pub struct CopyOut {
 impl CopyOut {
     pub fn new(plan: Arc<CopyPlan>) -> CopyOut {
         let execution = dispatch::start(&plan.plan, vec![]);
-        CopyOut { plan, execution, begun: false, rows: 0 }
+        CopyOut { plan, execution, shipped: None, begun: false, rows: 0 }
+    }
+
+    /// Its plan, before the first call of `next`.
+    pub(crate) fn unbegun(&self) -> Option<&Arc<CopyPlan>> {
+        (!self.begun).then_some(&self.plan)
+    }
+
+    /// A follower runs the query; its rows are encoded here.
+    pub(crate) fn take_rows_from(&mut self, shipped: Box<Shipped>) {
+        self.shipped = Some(shipped);
     }
 
     /// Appends whole messages to `out` until about 64 KiB are there or the rows end.
@@ -84,7 +97,10 @@ impl CopyOut {
         let call = CallContext::new(info, &plan.plan.catalog);
         let io = call.io();
         let mut sink = Encoder { plan: &plan, io, out, value: vec![], rows: 0 };
-        let progress = self.execution.run(cx, None, &mut sink).await?;
+        let progress = match &mut self.shipped {
+            Some(shipped) => shipped.run(cx, None, &mut sink).await?,
+            None => self.execution.run(cx, None, &mut sink).await?,
+        };
         self.rows += sink.rows;
         match progress {
             Progress::Paused | Progress::Suspended => Ok(CopyStep::More),

@@ -15,6 +15,7 @@ use crate::privilege::member::{
 };
 use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
+use crate::settings::ReadFrom;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -38,6 +39,8 @@ pub struct CopyPlan {
     pub(super) columns: Vec<CopyColumn>,
     /// In: the insertion, with the given columns as its input. Out: the query.
     pub(super) plan: Arc<Plan>,
+    /// Out: what was planned, if it has a text.
+    query: Option<Statement>,
     /// COPY FROM ... WHERE, over the table's row.
     pub(super) filter: Option<Compiled>,
 }
@@ -73,6 +76,11 @@ impl CopyPlan {
     pub(crate) fn statement(&self) -> &Arc<Plan> {
         &self.plan
     }
+
+    /// The query below, if a follower could run it.
+    pub(crate) fn portable_query(&self) -> Option<&Statement> {
+        self.query.as_ref().filter(|_| self.plan.portable.is_some())
+    }
 }
 
 /// Checks and plans a COPY. `statement` is the statement that `copy` is the body of: error positions
@@ -92,11 +100,11 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
             }
         }
     };
-    let Planned { table, known, columns, plan, filter } = planned;
+    let Planned { table, known, columns, plan, query, filter } = planned;
     let columns = forced(cx, copy, table.as_deref(), &known, columns)?;
     let direction = if copy.from { CopyDirection::In } else { CopyDirection::Out };
     let table = table.unwrap_or_default();
-    Ok(Arc::new(CopyPlan { format, direction, table, columns, plan, filter }))
+    Ok(Arc::new(CopyPlan { format, direction, table, columns, plan, query, filter }))
 }
 
 struct Planned {
@@ -105,6 +113,7 @@ struct Planned {
     known: Vec<String>,
     columns: Vec<(String, TypeRef)>,
     plan: Arc<Plan>,
+    query: Option<Statement>,
     filter: Option<Compiled>,
 }
 
@@ -242,7 +251,7 @@ fn plan_query(cx: &PlanContext, query: &Statement) -> Result<Planned> {
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
     let columns = output.iter().map(|c| (c.name.clone(), c.ty)).collect();
-    Ok(Planned { table: None, known: vec![], columns, plan, filter: None })
+    Ok(Planned { table: None, known: vec![], columns, plan, query: Some(query.clone()), filter: None })
 }
 
 /// COPY table TO: a SELECT of the chosen columns.
@@ -252,8 +261,9 @@ fn plan_out(
     table: &TableDescriptor,
     chosen: &[&Column],
 ) -> Result<Planned> {
-    if table.partition.is_some() || is_subject(&cx.catalog, cx.info.role, table) {
-        return plan_some(cx, table, chosen);
+    let may_travel = cx.info.read_from != ReadFrom::Leader;
+    if may_travel || table.partition.is_some() || is_subject(&cx.catalog, cx.info.role, table) {
+        return plan_as_text(cx, table, chosen);
     }
     let range_column = |c: &Column| FromColumn { name: c.name.clone(), ty: c.ty, number: c.number };
     let target = |c: &&Column| Target {
@@ -287,12 +297,13 @@ fn plan_out(
         known: known_names(table),
         columns,
         plan: Arc::new(plan),
+        query: None,
         filter: None,
     })
 }
 
-/// COPY TO of some rows of a table: those of a partition, or those that policies allow.
-fn plan_some(cx: &PlanContext, table: &TableDescriptor, chosen: &[&Column]) -> Result<Planned> {
+/// COPY table TO as a written query: for the rows of a partition, for those that policies allow, or for a follower.
+fn plan_as_text(cx: &PlanContext, table: &TableDescriptor, chosen: &[&Column]) -> Result<Planned> {
     let columns: Vec<String> = chosen.iter().map(|c| quote_identifier(&c.name)).collect();
     let schema = quote_identifier(&schema_name(&cx.catalog, table.schema));
     let text = format!("SELECT {} FROM {schema}.{}", columns.join(", "), quote_identifier(&table.name));
@@ -351,6 +362,7 @@ fn plan_in(
         known: known_names(table),
         columns,
         plan: Arc::new(plan),
+        query: None,
         filter,
     })
 }

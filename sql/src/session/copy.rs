@@ -36,6 +36,12 @@ impl Session {
 
     /// More rows of COPY TO STDOUT.
     pub async fn copy_next(&mut self, copy: &mut CopyOut, rows: &mut CopyRows) -> Result<CopyStep> {
+        if let Some(plan) = copy.unbegun().cloned()
+            && let Some(query) = plan.portable_query()
+            && let Some(shipped) = Box::pin(self.ship(plan.statement(), query, &[])).await?
+        {
+            copy.take_rows_from(shipped);
+        }
         self.with_context(async |cx| copy.next(cx, rows).await).await
     }
 }

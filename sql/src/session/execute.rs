@@ -293,7 +293,8 @@ impl Session {
             prepared = self.begin_plan(prepared).await?;
             let plan = prepared.runs()?;
             if plan.portable.is_some()
-                && let Some(shipped) = Box::pin(self.ship(&prepared, &params)).await?
+                && let Some(statement) = &prepared.statement
+                && let Some(shipped) = Box::pin(self.ship(plan, statement, &params)).await?
             {
                 return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
             }

@@ -3,10 +3,11 @@
 use super::lifecycle::{Session, Step};
 use super::plan_cache::names_a_moment;
 use super::portals::{Portal, PortalState};
-use super::statements::Prepared;
 use crate::Result;
 use crate::exec::access::{Progress, RowSink, is_for_follower};
 use crate::follower::{self, Shipment, Shipped};
+use crate::parse::Statement;
+use crate::plan::Plan;
 use crate::shared::Phase;
 use crate::types::Datum;
 
@@ -14,10 +15,10 @@ impl Session {
     /// Hands a query that has its locks to a follower. `None`: it runs here.
     pub(super) async fn ship(
         &mut self,
-        prepared: &Prepared,
+        plan: &Plan,
+        statement: &Statement,
         params: &[Datum],
     ) -> Result<Option<Box<Shipped>>> {
-        let (Some(plan), Some(statement)) = (&prepared.plan, &prepared.statement) else { return Ok(None) };
         let info = self.info()?;
         // A follower reads the text at another time, and keeps what it has read.
         if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {

@@ -2,6 +2,7 @@
 
 use super::nodes::{INSECURE, Nodes, comes, metric};
 use crate::process::harness::value;
+use futures::TryStreamExt;
 
 const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "1MiB"];
 /// More than a transaction keeps in memory here.
@@ -70,6 +71,63 @@ async fn followers_read_the_last_commit_and_a_new_index_has_the_rows_of_all_node
     assert!(follower_reads(&nodes) > 0.0);
     assert!(nodes.value(3, "EXPLAIN SELECT k FROM t WHERE v = 2").await.contains("t_v_idx"));
     assert_eq!(nodes.value(3, "SELECT count(k) FROM t WHERE v = 2").await, "100");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_reach_the_leaders_position_and_a_moment_outlasts_a_failover() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, other, _] = nodes.parts().await;
+    let before = nodes.value(leader, "SELECT pg_current_wal_lsn()").await;
+    nodes.value(leader, "CREATE TABLE t AS SELECT 1 AS v").await;
+    let caught_up = format!(
+        "SELECT count(*) FROM pg_stat_replication
+         WHERE pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn) = 0 AND replay_lsn > '{before}'"
+    );
+    comes("both followers", async || (nodes.value(leader, &caught_up).await == "2").then_some(())).await;
+
+    // Longer than timestamps follow the clock on a node that is idle.
+    let then = nodes.value(leader, "SELECT clock_timestamp() FROM pg_sleep(2.2)").await;
+    let query = format!("SELECT v FROM t AS OF SYSTEM TIME '{then}'");
+    assert_eq!(nodes.value(other, &query).await, "1");
+    nodes.kill(leader);
+    nodes.leader().await;
+    assert_eq!(nodes.value(other, "UPDATE t SET v = 2 RETURNING v").await, "2");
+    assert_eq!(nodes.value(other, &query).await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_gives_the_rows_of_copy() {
+    let nodes = Nodes::three(INSECURE).await;
+    let client = nodes.client(1).await;
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY, gone int, pad text); ALTER TABLE t DROP gone").await;
+    value(
+        &client,
+        "INSERT INTO t SELECT k, nullif(repeat('a,', k % 50), '') FROM generate_series(1, 5000) k",
+    )
+    .await;
+    let lines = async |copy: &str| {
+        let mut lines: Vec<_> = client.copy_out(copy).await.unwrap().try_collect().await.unwrap();
+        lines.sort();
+        lines
+    };
+    let copies = [
+        "COPY t TO STDOUT",
+        "COPY t (pad, k) TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE (k))",
+        "COPY (SELECT k, length(pad) FROM t WHERE k > 7 ORDER BY k) TO STDOUT (FORMAT binary)",
+    ];
+    for copy in copies {
+        value(&client, "SET phantom.read_from = leader").await;
+        let (expected, before) = (lines(copy).await, follower_reads(&nodes));
+        assert!(expected.len() > 4900);
+        value(&client, "SET phantom.read_from = follower").await;
+        comes(copy, async || {
+            assert!(lines(copy).await == expected, "{copy}");
+            (follower_reads(&nodes) > before).then_some(())
+        })
+        .await;
+    }
+    value(&client, "BEGIN; DELETE FROM t WHERE k > 1").await;
+    assert_eq!(lines("COPY t TO STDOUT").await, ["1\ta,\n"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
