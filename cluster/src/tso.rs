@@ -151,11 +151,11 @@ impl Tso {
     }
 }
 
-/// The value after `last`. It follows the clock only while more than the reserve is left below the
-/// limit, so that a clock ahead of the limit cannot use up what is left in one step.
+/// The value after `last`. It follows the clock only while `TSO_ROOM` is left below the limit, so that a clock ahead of the
+/// limit cannot use up what is left in one step. A node that works has its next limit long before.
 fn following(last: u64, limit: u64, wall: u64) -> u64 {
     let next = last.saturating_add(1);
-    if wall.saturating_add(reserve()) < limit { next.max(wall) } else { next }
+    if wall.saturating_add(span(TSO_ROOM)) < limit { next.max(wall) } else { next }
 }
 
 /// Time between the clock and the limit at which a higher one is asked for.
@@ -202,6 +202,10 @@ mod tests {
         let first = tso.next().unwrap();
         assert_eq!(first.millis(), 1_000);
         assert_eq!(asked.load(SeqCst), 0);
+
+        env.0.store(2_500, SeqCst);
+        let first = tso.next().unwrap();
+        assert_eq!((first.millis(), asked.load(SeqCst)), (2_500, 1), "it follows while it asks");
 
         env.0.store(60_000, SeqCst);
         let after_pause = tso.next().unwrap();
