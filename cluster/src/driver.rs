@@ -6,8 +6,9 @@
 //! lets old entries go. `open` brings a node back: engine, log and groups are compared and the log replayed.
 //!
 //! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
-//! after its followers (`follow_up`) and after who they are (`replicas`); they take snapshots in (`install`). `recover` is
-//! for when most of them are lost.
+//! after its followers (`follow_up`) and after who they are (`replicas`), and gives up when its entries do not reach them
+//! (`starve`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`rest`). `recover` is
+//! for when most nodes are lost.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler told ->
 //! proposer answered; and for dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and
@@ -26,7 +27,9 @@ mod office;
 mod open;
 mod recover;
 mod replicas;
+mod rest;
 mod split;
+mod starve;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -38,6 +41,7 @@ use storage::engine::{AnyEngine, RangeId, WriteBatch};
 use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
+use crate::descriptor::Role;
 use crate::group::{Group, Lead, Origin, SharedLog};
 use crate::keys::META;
 use crate::metrics::Counters;
@@ -141,6 +145,8 @@ pub enum PlantedBug {
     RestartForgetsPromise,
     /// Entries go to the followers before the leader's log has had room for them.
     SentBeforeRefused,
+    /// A follower cuts the log of each range without regard to the others.
+    CutAcrossLine,
 }
 
 /// What a driver is made of.
@@ -177,6 +183,16 @@ pub struct Shared {
     pub(crate) counters: Counters,
 }
 
+impl Shared {
+    /// Whether `node`, this one, has its place: it holds the ranges, and has its vote or is not about to get one. The first
+    /// three nodes wait for each other: until they vote the cluster would not survive its founder.
+    pub fn is_settled(&self, node: NodeId) -> bool {
+        let Some(voters) = self.ranges.get(META).map(|meta| meta.nodes(&[Role::Voter])) else { return false };
+        let staying = self.members.present().iter().filter(|member| member.state.stays()).count();
+        voters.contains(&node) || self.liveness.is_spare() && (voters.len() > 1 || staying < 3)
+    }
+}
+
 /// See the module.
 pub struct Driver<W> {
     node: NodeId,
@@ -192,6 +208,9 @@ pub struct Driver<W> {
     timers: elect::Timers,
     /// Snapshots on their way to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
+    hunger: starve::Hunger,
+    lines: cut::Lines,
+    rest: rest::Rest,
     work: Work<W>,
     answers: Vec<(W, Result<Applied, ProposeError>)>,
     /// Set while the log's device is full: proposals are refused until then.
@@ -258,6 +277,14 @@ impl<W> Driver<W> {
     /// Does the next thing that is due. After an error the machine must be thrown away, except after
     /// `DiskFull`, which comes from the engine alone: `advance` may then be called again later.
     pub fn advance(&mut self) -> Result<Step> {
+        let step = self.next_step();
+        if matches!(step, Ok(Step::Refused) | Err(crate::Error::Storage(storage::Error::DiskFull { .. }))) {
+            self.shared.liveness.lacks_room();
+        }
+        step
+    }
+
+    fn next_step(&mut self) -> Result<Step> {
         if let Some(fault) = self.work.fault.take() {
             return Err(fault);
         }
@@ -377,6 +404,7 @@ impl<W> Driver<W> {
         if !std::mem::replace(&mut group.queued, true) {
             self.work.dirty.push(range);
         }
+        self.rest.stir();
     }
 
     /// Does something to a group, which may then have work.

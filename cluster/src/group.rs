@@ -69,8 +69,6 @@ pub(crate) struct Group<W> {
     pub(crate) lead: Lead,
     /// Every replica holds the log up to here, as the leader said last.
     pub(crate) kept: u64,
-    /// How far the engine was durable at its last checkpoint.
-    pub(crate) checkpointed: u64,
     candidacy: Candidacy,
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
@@ -122,7 +120,6 @@ impl<W> Group<W> {
             range,
             lead: Lead::None,
             kept: 0,
-            checkpointed: 0,
             candidacy: Candidacy::default(),
             queued: false,
             durable_term: raw.raft.term,

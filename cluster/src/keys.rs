@@ -7,6 +7,7 @@
 //! | `0x02 · 1 u64 BE · 0x10` | limit of the timestamp oracle, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x11 · name` | next id of an allocator, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a node (`members`) |
+//! | `0x02 · 1 u64 BE · 0x13` | the stored forms that every member must know (`members`) |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.
@@ -30,6 +31,7 @@ const DESCRIPTOR: u8 = 0x00;
 const TSO_LIMIT: u8 = 0x10;
 const ALLOCATOR: u8 = 0x11;
 const NODE: u8 = 0x12;
+const FORMS: u8 = 0x13;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -60,6 +62,10 @@ pub(crate) fn node(id: NodeId) -> Vec<u8> {
     let mut key = range_local(META, NODE);
     key.extend_from_slice(&id.0.to_be_bytes());
     key
+}
+
+pub(crate) fn forms() -> Vec<u8> {
+    range_local(META, FORMS)
 }
 
 /// The records of all nodes.

@@ -53,6 +53,15 @@ pub const SYNC_STALL: Duration = Duration::from_millis(250);
 pub const TURN_STALL: Duration = Duration::from_secs(10);
 /// A node that has not been heard for so long is not live.
 pub const SILENCE: Duration = Duration::from_secs(1);
+/// A connection that has shown no sign of carrying what is sent for so long is made anew.
+pub const SILENT_LINK: Duration = Duration::from_secs(2);
+/// A leader gives up when voters that it needs have answered its beats and taken none of its entries for so long: above
+/// `SILENT_LINK`, since a new connection may help.
+pub const STARVED_FOR: Duration = Duration::from_secs(3);
+/// It waits a second longer for each so many bytes that are not committed: a slow link is not a broken one.
+pub const SLOWEST_LINK_BYTES: usize = 1 << 20;
+/// A disk counts as full for so long after it has refused something: above the pauses before it is tried again.
+pub const FULL_FOR: Duration = Duration::from_secs(1);
 /// Time between the candidacies of two ranks: above what an election takes.
 pub const RANK_DELAY: Duration = Duration::from_millis(80);
 /// Pause before a candidate that nobody has answered asks again. Asking writes nothing.

@@ -26,11 +26,14 @@ use tokio::sync::watch;
 
 use crate::driver::PlantedBug;
 use crate::lease::nanos;
-use crate::limits::{PROMISE, SYNC_STALL, TURN_STALL};
-use crate::transport::{Pulse, Transport};
+use crate::limits::{BEAT_EVERY, FULL_FOR, PROMISE, SYNC_STALL, TURN_STALL};
+use crate::transport::{Pulse, Transport, Trouble};
 use crate::{Env, Lease, NodeId, Seat, Term};
 use lead::Lead;
 pub(crate) use lead::Quorum;
+
+/// A complaint comes with every beat while it holds; some may be lost.
+const TROUBLE_FOR: Duration = BEAT_EVERY.saturating_mul(5);
 
 /// See the module.
 pub struct Liveness {
@@ -56,6 +59,13 @@ struct State {
     /// This node holds no range yet.
     is_blank: bool,
     heard: BTreeMap<NodeId, Heard>,
+    /// What other nodes have complained of last, and until when that counts.
+    troubles: BTreeMap<NodeId, (Trouble, Duration)>,
+    /// This node's disk counts as full until then.
+    full_until: Duration,
+    /// Those whom a leader calls spare; and what the last one that served has called this node.
+    spares: Vec<NodeId>,
+    is_spare: bool,
 }
 
 /// The last promise, which may have run out.
@@ -121,6 +131,20 @@ impl Liveness {
         self.state.lock().heard.get(&node).copied()
     }
 
+    /// What keeps a node from taking entries: this one, or one that it leads.
+    pub fn trouble(&self, node: NodeId) -> Option<Trouble> {
+        let (state, now) = (self.state.lock(), self.env.mono());
+        if node == self.node {
+            return self.own_trouble(&state, now);
+        }
+        state.troubles.get(&node).filter(|(_, until)| now < *until).map(|(trouble, _)| *trouble)
+    }
+
+    /// Whether its leader has said that this node is not about to get a vote.
+    pub fn is_spare(&self) -> bool {
+        self.state.lock().is_spare
+    }
+
     /// Beats, and notices what has run out. To be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
@@ -135,10 +159,19 @@ impl Liveness {
             Heard { at: now, is_blank, clock_offset_millis }
         };
         match pulse {
-            Pulse::Beat { term, sent, serves, wall_millis } => {
+            Pulse::Beat { term, sent, serves, is_spare, wall_millis } => {
                 state.heard.insert(from, heard(false, wall_millis));
                 let promise = Promise { to: Some(from), until: now + PROMISE, term, serves, successor: None };
                 self.support(&mut state, promise, sent, now);
+                if serves.is_some() && state.promise.term == term {
+                    state.is_spare = is_spare;
+                }
+                if let Some(trouble) = self.own_trouble(&state, now) {
+                    self.send(from, Pulse::Trouble(trouble));
+                }
+            }
+            Pulse::Trouble(trouble) => {
+                state.troubles.insert(from, (trouble, now + TROUBLE_FOR));
             }
             Pulse::Support { term, sent, is_blank, wall_millis } => {
                 state.heard.insert(from, heard(is_blank, wall_millis));
@@ -179,6 +212,15 @@ impl Liveness {
         self.state.lock().peers = peers;
     }
 
+    pub(crate) fn set_spares(&self, spares: Vec<NodeId>) {
+        self.state.lock().spares = spares;
+    }
+
+    /// The log or the engine has just found no room.
+    pub(crate) fn lacks_room(&self) {
+        self.state.lock().full_until = self.env.mono() + FULL_FOR;
+    }
+
     pub(crate) fn promise(&self) -> Promise {
         self.state.lock().promise
     }
@@ -204,6 +246,13 @@ impl Liveness {
             let (is_blank, wall_millis) = (state.is_blank, self.env.wall_millis());
             self.send(leader, Pulse::Support { term, sent, is_blank, wall_millis });
         }
+    }
+
+    fn own_trouble(&self, state: &State, now: Duration) -> Option<Trouble> {
+        // A turn counts as long when a wait for the disk would.
+        let is_busy = self.disk_stalls_at.load(SeqCst) <= nanos(now)
+            || self.turn_stalls_at.load(SeqCst) <= nanos(now + TURN_STALL - SYNC_STALL);
+        if now < state.full_until { Some(Trouble::DiskFull) } else { is_busy.then_some(Trouble::Busy) }
     }
 
     fn send(&self, to: NodeId, pulse: Pulse) {

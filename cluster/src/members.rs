@@ -1,8 +1,9 @@
 //! The nodes of the cluster: records of the meta group (`keys`), and the copy that each node keeps in memory.
 //!
-//! A record is the JSON of a [`Member`]. An empty one stands for a node that has never had a network.
+//! A record is the JSON of a [`Member`]. An empty one stands for a node that has never had a network. Beside them
+//! lie the names of the stored forms that the data has, as a JSON array.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -149,21 +150,34 @@ impl Member {
 
 /// All records that this node has applied. The loop thread alone changes it.
 #[derive(Default)]
-pub struct Members(ArcSwap<BTreeMap<NodeId, Member>>);
+pub struct Members {
+    records: ArcSwap<BTreeMap<NodeId, Member>>,
+    forms: ArcSwap<BTreeSet<String>>,
+}
+
+/// Adds the names of all stored forms to a batch for the meta group.
+pub(crate) fn put_forms(batch: &mut WriteBatch, forms: &BTreeSet<String>) {
+    keys::put(batch, keys::forms(), &serde_json::to_vec(forms).expect("texts are JSON"));
+}
 
 impl Members {
     /// The removed ones too.
     pub fn all(&self) -> Arc<BTreeMap<NodeId, Member>> {
-        self.0.load_full()
+        self.records.load_full()
     }
 
     pub fn get(&self, id: NodeId) -> Option<Member> {
-        self.0.load().get(&id).cloned()
+        self.records.load().get(&id).cloned()
     }
 
     /// Those that are not removed.
     pub fn present(&self) -> Vec<Member> {
-        self.0.load().values().filter(|member| member.state != MemberState::Removed).cloned().collect()
+        self.records.load().values().filter(|member| member.state != MemberState::Removed).cloned().collect()
+    }
+
+    /// The stored forms that the data may have: a member must know them.
+    pub fn forms(&self) -> Arc<BTreeSet<String>> {
+        self.forms.load_full()
     }
 
     pub(crate) fn load(&self, snapshot: &AnySnapshot) -> Result<()> {
@@ -180,7 +194,9 @@ impl Members {
             all.insert(id, member);
             more = records.next()?;
         }
-        self.0.store(Arc::new(all));
+        let forms = keys::get(snapshot, &keys::forms())?.map(|names| serde_json::from_slice(&names));
+        self.forms.store(Arc::new(forms.transpose().map_err(|_| malformed())?.unwrap_or_default()));
+        self.records.store(Arc::new(all));
         Ok(())
     }
 }

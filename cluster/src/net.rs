@@ -3,19 +3,22 @@
 //! - A node finds its cluster (`join`) and keeps who it is in its data directory (`identity`, `tls`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `gate`.
 //! - Towards each other node there is one for pulses and one for frames (`peers`, in the bytes of `wire`), so that a promise
-//!   never waits behind data; a snapshot has one of its own (`transfer`), and so has each client that is handed on.
+//!   never waits behind data; each is made anew when no `receipt` comes. A snapshot has one of its own (`transfer`), and so has
+//!   each client that is handed on.
 //! - A `request` is one question of a node or an operator; the leader answers it (`admin`). `upkeep` is what every node does
-//!   by itself.
+//!   by itself. `forms` keeps nodes of different versions from data that they cannot read.
 //!
 //! Two threads: `pulse` has the pulses and their timer and nothing else, `rpc` has all the rest.
 
 mod admin;
+mod forms;
 mod gate;
 mod identity;
 mod join;
 mod link;
 mod peers;
 mod port;
+mod receipt;
 mod request;
 mod tls;
 mod transfer;
@@ -33,6 +36,7 @@ use tokio::sync::{oneshot, watch};
 use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId};
+pub use forms::FormError;
 pub use gate::{Gate, Pass};
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{Entrance, enter};
@@ -56,7 +60,7 @@ pub trait Host: Send + Sync + 'static {
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);
-    /// The stored forms that the cluster's data has, if this node leads: a member must know them.
+    /// The stored forms that this node's directory names: a founder may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
 }
 

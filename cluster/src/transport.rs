@@ -8,6 +8,9 @@ use storage::engine::RangeId;
 use crate::snapshot::Export;
 use crate::{NodeId, Term};
 
+/// How far a leader had applied each range at one moment of its lease.
+pub type Line = Vec<(RangeId, u64)>;
+
 /// What one loop says to another.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Frame {
@@ -20,6 +23,8 @@ pub enum Frame {
     /// The leader of the meta group cannot win this range, because the receiver has the longer log: the receiver shall win
     /// it, and hand it over.
     Stand(RangeId),
+    /// From a leader: logs may be cut along it.
+    Line(Line),
 }
 
 impl Frame {
@@ -31,6 +36,7 @@ impl Frame {
                 FIXED + message.entries.iter().map(|entry| FIXED + entry.data.len()).sum::<usize>()
             }
             Frame::Stand(_) => FIXED,
+            Frame::Line(line) => FIXED + size_of_val(&line[..]),
         }
     }
 }
@@ -38,12 +44,22 @@ impl Frame {
 /// What the `liveness` of one node says to another's. Terms are the meta group's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pulse {
-    /// Asks for a promise; `sent` is the leader's monotonic clock.
-    Beat { term: u64, sent: Duration, serves: Option<Term>, wall_millis: u64 },
+    /// Asks for a promise; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to get one.
+    Beat { term: u64, sent: Duration, serves: Option<Term>, is_spare: bool, wall_millis: u64 },
     /// The promise that a beat asked for. A blank node holds no range yet.
     Support { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
     /// The leader has ended its lease.
     Release { term: u64, successor: Option<NodeId> },
+    /// Answers a beat, with or without a promise: why the node takes no entries now.
+    Trouble(Trouble),
+}
+
+/// What keeps a node from taking entries that reach it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// Its loop waits for the disk, or is in a long turn.
+    Busy,
+    DiskFull,
 }
 
 /// The queue towards a node has no room: the frames are dropped, raft sends them again.

@@ -49,7 +49,7 @@ class Cluster:
         return {member["address"].split(":")[0]: member for member in members}
 
     def wait_for_votes(self) -> None:
-        """A node is ready before it votes, and until three do the cluster does not survive its leader."""
+        """Until three nodes vote the cluster does not survive its leader."""
 
         def voters() -> int:
             return sum(member["role"] in ("leader", "voter") and member["live"] for member in self.status().values())

@@ -33,10 +33,14 @@ async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) 
         let is_served = matches!(*serving.borrow(), Serving::Here(_) | Serving::At(..));
         is_served && !role.is_closing() && !role.is_draining() && role.node.cluster.is_settled()
     };
-    if status.get().is_some_and(takes_clients) {
-        (StatusCode::OK, "ready\n")
-    } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
+    // A node that is alone is the only place to read from, and to make room.
+    let is_full = |node: &cluster::Node| node.has_network() && node.has_full_disk();
+    match status.get() {
+        Some(shared) if is_full(&shared.role.node.cluster) => {
+            (StatusCode::SERVICE_UNAVAILABLE, "not ready: the disk is full\n")
+        }
+        Some(shared) if takes_clients(shared) => (StatusCode::OK, "ready\n"),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
     }
 }
 

@@ -155,7 +155,13 @@ pub(crate) fn table(nodes: &[NodeStatus]) -> String {
             node.locality.to_string(),
             node.state.name().to_owned(),
             node.role.clone(),
-            node.live.map_or("?", |live| if live { "yes" } else { "no" }).to_owned(),
+            match node.live {
+                _ if node.disk_full => "disk full",
+                Some(true) => "yes",
+                Some(false) => "no",
+                None => "?",
+            }
+            .to_owned(),
             node.lag.map_or("?".to_owned(), |lag| lag.to_string()),
             node.version.clone(),
         ]

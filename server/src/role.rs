@@ -170,6 +170,9 @@ impl Role {
 
     /// For one lease. Its upper half is made once: work that the first one had begun would meet the second one's.
     async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
+        if let Some(net) = &self.node.net {
+            net.check_own_forms(leader.members()).map_err(|refusal| refusal.to_string())?;
+        }
         self.serving.send_replace(Serving::Soon);
         let leading = match Leading::start(self, leader.clone()).await {
             Ok(leading) => leading,
@@ -232,7 +235,10 @@ impl Role {
 fn has_successor(leader: &Leader) -> bool {
     let voters = leader.ranges().get(cluster::keys::META).map(|meta| meta.voters()).unwrap_or_default();
     let is_active = |id| leader.members().get(id).is_some_and(|member| member.state == MemberState::Active);
-    leader.followers().iter().any(|(id, follower)| follower.is_live && voters.contains(id) && is_active(*id))
+    leader
+        .followers()
+        .iter()
+        .any(|(id, follower)| follower.is_sound() && voters.contains(id) && is_active(*id))
 }
 
 /// Whether this node is rid of the lease. When it is, its successor is named, or no longer waited for.

@@ -104,10 +104,6 @@ impl Store {
         self.state.lock().features.keys().cloned().collect()
     }
 
-    pub(crate) fn names(&self, feature: &str) -> bool {
-        self.state.lock().features.contains_key(feature)
-    }
-
     fn name(&self, feature: &str) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.features.contains_key(feature) {

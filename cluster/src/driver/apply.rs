@@ -123,7 +123,7 @@ impl<W> Driver<W> {
             Counters::add(&self.shared.counters.bytes, batch.as_bytes().len() as u64);
             self.handler.applied(range, state.applied, &batch);
         }
-        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some());
+        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some() || key.starts_with(&keys::forms()));
         if range == META && batch.iter().any(is_member) {
             self.load_members()?;
         }

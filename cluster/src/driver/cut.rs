@@ -1,9 +1,13 @@
 //! Letting old entries go. The engine must hold them durably. Beyond that they are kept for replicas that lack them, so
 //! that a node that was away for a while needs no snapshot: by followers too, who may come to lead.
 //!
-//! Two nodes may each lack the newest entries of another range. If both have let go of what the other lacks, neither takes
-//! the other's snapshot, and no leader serves without a third. So what a replica lacks goes only while some node serves,
-//! which holds everything, and unless the disk is full one checkpoint later.
+//! Two nodes may each lack the newest entries of another range. If both had let go of what the other lacks, neither would
+//! take the other's snapshot, and no leader could serve without a third. So what a replica lacks goes only up to a *line*:
+//! how far a leader had applied all ranges at one moment of a valid lease. Of any two lines one is nowhere behind the other,
+//! and a node cuts only along one that it has reached in all ranges. The node with the later line therefore lacks nothing
+//! that the other has let go: it can be brought up to date from the log, and then lead.
+
+use std::collections::BTreeMap;
 
 use storage::engine::RangeId;
 
@@ -11,6 +15,16 @@ use super::{Driver, PlantedBug};
 use crate::Result;
 use crate::group::Group;
 use crate::limits::{MAX_KEPT_BYTES, TELL_FULL_EVERY};
+use crate::transport::{Frame, Line};
+
+/// A restart forgets them: the next one comes with the leader's next look at its followers.
+#[derive(Default)]
+pub(super) struct Lines {
+    /// The latest that this node has reached, by range.
+    reached: BTreeMap<RangeId, u64>,
+    /// The one that it is on its way to. Later ones are passed over, or a node that lags would never reach any.
+    next: Option<Line>,
+}
 
 impl<W> Driver<W> {
     /// Whether old log segments keep the log above its size.
@@ -26,28 +40,62 @@ impl<W> Driver<W> {
             (log.pressure(), log.stats().bytes)
         };
         let was_full = std::mem::take(&mut self.timers.lacks_room);
-        let is_served = match self.lease() {
-            Some(lease) => lease.is_valid(),
-            None => self.promised().is_some_and(|promise| promise.serves.is_some()),
-        };
+        self.take_own_line();
+        self.pass_line();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
-            let Some(group) = self.groups.get_mut(&range) else { continue };
-            let before = std::mem::replace(&mut group.checkpointed, durable);
-            let group = &self.groups[&range];
+            let Some(group) = self.groups.get(&range) else { continue };
+            let line = match self.planted {
+                Some(PlantedBug::CutAcrossLine) => u64::MAX,
+                _ if group.is_only_voter() => u64::MAX,
+                _ => self.lines.reached.get(&range).copied().unwrap_or(0),
+            };
+            let unneeded = self.needed_from(group, false);
             let to = match self.planted {
                 Some(PlantedBug::CutToApplied) => group.applied_index(),
                 _ if group.is_alone() => durable,
-                _ if !is_served && !group.is_only_voter() => durable.min(self.needed_from(group, false)),
-                _ if was_full || bytes > MAX_KEPT_BYTES => durable,
+                _ if was_full || bytes > MAX_KEPT_BYTES => durable.min(unneeded.max(line)),
                 _ if pressed.contains(&range) => {
-                    durable.min(self.needed_from(group, false).max(self.needed_from(group, true).min(before)))
+                    durable.min(unneeded.max(line.min(self.needed_from(group, true))))
                 }
-                _ => durable.min(self.needed_from(group, false)),
+                _ => durable.min(unneeded),
             };
             self.cut(range, to)?;
         }
         self.work.unsynced.get_or_insert_default();
         Ok(())
+    }
+
+    /// A leader tells its followers where it stands.
+    pub(super) fn draw_line(&mut self) {
+        let Some((line, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
+        for (node, _) in self.shared.followers.load().iter().filter(|(_, follower)| follower.is_live) {
+            // The next one says more.
+            let _ = network.transport.send(*node, vec![Frame::Line(line.clone())]);
+        }
+    }
+
+    pub(super) fn hear_line(&mut self, line: Line) {
+        self.pass_line();
+        self.lines.next.get_or_insert(line);
+        self.pass_line();
+    }
+
+    fn take_own_line(&mut self) -> Option<Line> {
+        self.lease().filter(|lease| lease.is_valid())?;
+        let line = self.applied();
+        self.lines = Lines { reached: line.iter().copied().collect(), next: None };
+        Some(line)
+    }
+
+    /// Notes the next line as reached, if it is.
+    fn pass_line(&mut self) {
+        let has = |(range, index): &(RangeId, u64)| {
+            self.groups.get(range).is_some_and(|group| *index <= group.applied_index())
+        };
+        for (range, index) in self.lines.next.take_if(|line| line.iter().all(has)).unwrap_or_default() {
+            let reached = self.lines.reached.entry(range).or_default();
+            *reached = index.max(*reached);
+        }
     }
 
     /// Others may need the entries behind this one. When the log is too long only those count who can be heard.

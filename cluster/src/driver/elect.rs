@@ -44,17 +44,31 @@ impl<W> Driver<W> {
         if !self.shared.liveness.leads() {
             self.give_way_if_in_office();
         }
+        if matches!(self.office, Office::Following) {
+            self.stand_if_due(now);
+        }
+        if !self.rests() {
+            self.look_after_groups(now);
+        }
+    }
+
+    fn look_after_groups(&mut self, now: Duration) {
         match self.office {
-            Office::Following => self.stand_if_due(now),
+            Office::Following => {}
             Office::Leaving { .. } => self.leave_when_followed(),
             Office::Gathering | Office::Opening | Office::Serving(_) => self.gather_or_give_way(now),
         }
         self.serve_new_ranges();
         if self.timers.follow_up_at <= now && self.network.is_some() {
             self.timers.follow_up_at = now + BEAT_EVERY;
+            let company = self.company();
             self.pass_on_leads();
             self.follow_up();
+            self.give_way_if_starved();
+            self.draw_line();
             self.place_replicas();
+            self.name_spares();
+            self.rest_if_quiet(company);
         }
     }
 
@@ -105,7 +119,8 @@ impl<W> Driver<W> {
             return self.with_group(META, |meta| meta.campaign(now));
         }
         let promise = self.shared.liveness.promise();
-        if promise.until + self.delay(promise, now) <= now {
+        // The delay looks at every group.
+        if promise.until <= now && promise.until + self.delay(promise, now) <= now {
             self.vote(|meta| meta.campaign(now));
         }
     }
@@ -191,6 +206,7 @@ impl<W> Driver<W> {
             Frame::Raft { .. } => {
                 tracing::warn!(from = from.0, "a node has sent a message in another one's name")
             }
+            Frame::Line(line) => self.hear_line(line),
             Frame::Stand(range) => {
                 let is_wanted = self.promised().is_some_and(|p| p.to == Some(from) && p.serves.is_none());
                 let now = self.env.mono();

@@ -12,6 +12,7 @@ use crate::keys::META;
 use crate::limits::{CAUGHT_UP_ENTRIES, REACH_LIMIT, SILENCE, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
 use crate::snapshot::{Export, Marks};
+use crate::transport::Trouble;
 use crate::{Applied, NodeId, ProposeError};
 
 /// The other members, as their leader sees them.
@@ -19,14 +20,21 @@ pub type Followers = BTreeMap<NodeId, Follower>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
+    /// It answers beats.
     pub is_live: bool,
+    pub has_full_disk: bool,
     /// Entries that it lacks, of all ranges; `None`: it has not answered for all of them.
     pub lag: Option<u64>,
 }
 
 impl Follower {
+    /// Whether it can hold a commit, and so lead.
+    pub fn is_sound(self) -> bool {
+        self.is_live && !self.has_full_disk
+    }
+
     pub fn is_caught_up(self) -> bool {
-        self.is_live && self.lag.is_some_and(|lag| lag <= CAUGHT_UP_ENTRIES)
+        self.is_sound() && self.lag.is_some_and(|lag| lag <= CAUGHT_UP_ENTRIES)
     }
 }
 
@@ -54,6 +62,10 @@ pub(super) struct Reach<W> {
 impl<W> Driver<W> {
     pub(super) fn is_live(&self, node: NodeId) -> bool {
         self.shared.liveness.heard(node).is_some_and(|heard| self.env.mono() < heard.at + SILENCE)
+    }
+
+    pub(super) fn has_full_disk(&self, node: NodeId) -> bool {
+        self.shared.liveness.trouble(node) == Some(Trouble::DiskFull)
     }
 
     /// Whether a snapshot is on its way to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
@@ -97,7 +109,7 @@ impl<W> Driver<W> {
     pub(super) fn follower(&self, node: NodeId) -> Follower {
         // A range that has just been split off says nothing yet.
         let lags = self.groups.values().filter(|group| group.leads()).map(|group| group.lag(node));
-        Follower { is_live: self.is_live(node), lag: lags.sum() }
+        Follower { is_live: self.is_live(node), has_full_disk: self.has_full_disk(node), lag: lags.sum() }
     }
 
     fn needs_snapshot(&self, node: NodeId) -> bool {

@@ -134,6 +134,7 @@ impl<W> Driver<W> {
         if !self.is_alone() {
             tracing::info!(term = lease.term().0, "this node leads");
         }
+        self.name_spares();
         self.shared.liveness.serve(Some(lease));
         Ok(())
     }
@@ -174,7 +175,7 @@ impl<W> Driver<W> {
     /// one, which would not hand it back.
     fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
         let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
-        live.retain(|node| *node != self.node && self.is_live(*node));
+        live.retain(|node| *node != self.node && self.is_live(*node) && !self.has_full_disk(*node));
         let least = live.iter().map(|node| self.unwillingness(*node)).min();
         let is_better = least == Some(0) || least < Some(self.unwillingness(self.node));
         live.retain(|node| is_better && Some(self.unwillingness(*node)) == least);

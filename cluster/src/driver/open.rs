@@ -42,6 +42,9 @@ impl<W> Driver<W> {
             office: Office::Following,
             timers: Default::default(),
             transfers: BTreeMap::new(),
+            hunger: Default::default(),
+            lines: Default::default(),
+            rest: Default::default(),
             work: Work::default(),
             answers: vec![],
             full_until: None,
@@ -69,6 +72,7 @@ impl<W> Driver<W> {
     /// Opens every group, in the order of their ids: a range is born by an entry of one with a smaller id. One
     /// whose birth is in the log but not known as committed is opened when that is applied.
     pub(super) fn open_all(&mut self) -> Result<()> {
+        self.rest.stir();
         let mut next = RangeId(0);
         loop {
             let groups = self.log.lock().groups();

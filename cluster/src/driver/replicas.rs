@@ -51,31 +51,57 @@ impl<W> Driver<W> {
         self.groups.get(&range).is_some_and(|group| group.lead == Lead::Served && !group.is_changing())
     }
 
-    fn wanted(&self) -> Option<Wanted> {
-        let (members, now) = (self.shared.members.present(), self.shared.ranges.get(META)?.voters());
+    /// Tells the nodes that would get no vote if they caught up now. The others are not ready until they have theirs.
+    pub(super) fn name_spares(&self) {
+        let Some(meta) = self.lease().and_then(|_| self.shared.ranges.get(META)) else { return };
+        let mut nodes = self.candidates(&meta.voters());
+        // A voter that lags only delays the change.
+        let lagging = nodes.iter_mut().filter(|node| node.votes && node.health == Health::Behind);
+        lagging.for_each(|node| node.health = Health::CaughtUp);
+        let is_spare = |at: &usize| {
+            let mut then = nodes.clone();
+            then[*at].health = Health::CaughtUp;
+            !placement::voters(&then, self.node).contains(&then[*at].id)
+        };
+        let others = (0..nodes.len()).filter(|at| !nodes[*at].votes && self.is_live(nodes[*at].id));
+        self.shared.liveness.set_spares(others.filter(is_spare).map(|at| nodes[at].id).collect());
+    }
+
+    fn candidates(&self, voters: &[NodeId]) -> Vec<Candidate> {
         let candidate = |member: &Member| Candidate {
             id: member.id,
             locality: member.profile.locality.clone(),
             stays: member.state.stays(),
-            votes: now.contains(&member.id),
+            votes: voters.contains(&member.id),
             health: self.health(member.id),
         };
-        let voters = placement::voters(&members.iter().map(candidate).collect::<Vec<_>>(), self.node);
-        let staying = members.iter().filter(|member| member.state.stays()).map(|member| member.id);
+        self.shared.members.present().iter().map(candidate).collect()
+    }
+
+    fn wanted(&self) -> Option<Wanted> {
+        let now = self.shared.ranges.get(META)?.voters();
+        let nodes = self.candidates(&now);
+        let voters = placement::voters(&nodes, self.node);
+        let staying = nodes.iter().filter(|node| node.stays).map(|node| node.id);
         let replicas = staying.chain(voters.iter().copied()).chain(now).collect();
         voters.contains(&self.node).then_some(Wanted { voters, replicas })
     }
 
     fn health(&self, node: NodeId) -> Health {
         let follower = self.follower(node);
+        match follower.is_live {
+            _ if node == self.node || follower.is_caught_up() => Health::CaughtUp,
+            true => Health::Behind,
+            false if self.is_dead(node) => Health::Dead,
+            false => Health::Silent,
+        }
+    }
+
+    /// Whether it has been silent for so long that it is replaced.
+    pub(super) fn is_dead(&self, node: NodeId) -> bool {
         let heard = self.shared.liveness.heard(node).map(|heard| heard.at).unwrap_or_default();
         let silent = self.env.mono().saturating_sub(heard.max(self.timers.elected_at));
-        match &self.network {
-            _ if node == self.node || follower.is_caught_up() => Health::CaughtUp,
-            _ if follower.is_live => Health::Behind,
-            Some(network) if silent > network.replace_after => Health::Dead,
-            _ => Health::Silent,
-        }
+        self.network.as_ref().is_some_and(|network| silent > network.replace_after)
     }
 
     /// The engine holds the new descriptor.

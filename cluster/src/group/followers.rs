@@ -23,6 +23,11 @@ impl<W> Group<W> {
         Some(self.last_index().saturating_sub(progress.matched))
     }
 
+    /// Of the entries that this leader has proposed.
+    pub(crate) fn uncommitted_bytes(&self) -> usize {
+        self.raw.raft.uncommitted_size()
+    }
+
     /// Whether a replica lacks entries, or the news that they are committed.
     pub(crate) fn owes(&self, node: NodeId) -> bool {
         let log = &self.raw.raft.raft_log;

@@ -16,6 +16,14 @@ use crate::{Lease, NodeId};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Quorum(pub(crate) [Vec<NodeId>; 2]);
 
+impl Quorum {
+    /// Whether the nodes that are like this are a majority of each set.
+    pub(crate) fn is_met(&self, like: impl Fn(NodeId) -> bool) -> bool {
+        let mut sets = self.0.iter().filter(|voters| !voters.is_empty());
+        sets.all(|voters| voters.iter().filter(|node| like(**node)).count() > voters.len() / 2)
+    }
+}
+
 /// This node leads the meta group.
 pub(super) struct Lead {
     term: u64,
@@ -144,8 +152,11 @@ impl Liveness {
         }
         lead.beat_at = now + BEAT_EVERY;
         let serves = lead.lease.as_ref().map(|lease| lease.term());
-        let beat = Pulse::Beat { term: lead.term, sent: now, serves, wall_millis: self.env.wall_millis() };
-        state.peers.iter().for_each(|peer| self.send(*peer, beat));
+        let (term, wall_millis) = (lead.term, self.env.wall_millis());
+        for peer in &state.peers {
+            let is_spare = state.spares.contains(peer);
+            self.send(*peer, Pulse::Beat { term, sent: now, serves, is_spare, wall_millis });
+        }
     }
 }
 

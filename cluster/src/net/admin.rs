@@ -9,7 +9,7 @@ use super::request::{self, Reply, Request, Status};
 use super::{Net, NetError, Refusal, wire};
 use crate::keys::META;
 use crate::limits::MAX_MEMBERS;
-use crate::members::{Member, MemberState, Profile, Start};
+use crate::members::{Member, MemberState, Profile, Start, put_forms};
 use crate::{Leader, Node, NodeId, Seat};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
@@ -74,9 +74,9 @@ impl Net {
                 offset.as_secs()
             )));
         }
-        self.check_knows(&profile)?;
         self.call_back(&profile.address).await?;
         let _only_one = self.changing.lock().await;
+        self.check_knows(leader.members(), &profile)?;
         let members = leader.members().all();
         let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
         // Whoever had this address has lost its directory, or the answer to its joining.
@@ -91,7 +91,7 @@ impl Net {
         let credentials = credentials.transpose().map_err(later)?;
         tracing::info!(node = id.0, address = ?profile.address, replaces = changed.first().map(|old| old.id.0), "a node joins");
         changed.push(Member { profile, ..Member::new(id) });
-        store(leader, &changed).await?;
+        self.store(leader, &changed).await?;
         Ok(Reply::Joined { cluster: self.identity.cluster(), node: id, credentials })
     }
 
@@ -108,14 +108,6 @@ impl Net {
         Err(later(format!("the leader cannot reach this node at {address:?} (--advertise-addr): {why}")))
     }
 
-    fn check_knows(&self, profile: &Profile) -> Result<(), Refusal> {
-        let needs = self.host.get().map(|host| host.needs()).unwrap_or_default();
-        match needs.into_iter().find(|name| !profile.knows.contains(name)) {
-            Some(lacks) => Err(Refusal::TooOld { lacks, version: profile.version.clone() }),
-            None => Ok(()),
-        }
-    }
-
     async fn announce(
         &self,
         leader: &Leader,
@@ -123,13 +115,13 @@ impl Net {
         profile: Profile,
         start: Start,
     ) -> Result<Reply, Refusal> {
-        self.check_knows(&profile)?;
         let _only_one = self.changing.lock().await;
+        self.check_knows(leader.members(), &profile)?;
         self.check_member(node, start)?;
         let known = leader.members().get(node).ok_or(Refusal::Removed { node })?;
         let is_back = known.state == MemberState::Draining && known.start != start;
         let state = if is_back { MemberState::Active } else { known.state };
-        store(leader, &[Member { id: node, state, profile, start }]).await
+        self.store(leader, &[Member { id: node, state, profile, start }]).await
     }
 
     async fn set_state(&self, leader: &Leader, node: NodeId, state: MemberState) -> Result<Reply, Refusal> {
@@ -147,6 +139,12 @@ impl Net {
             (MemberState::Removed, _) => never("has been removed, which is for ever"),
             (_, MemberState::Removed) => never("leaves by being decommissioned"),
             (MemberState::Decommissioning, MemberState::Draining) => never("is being decommissioned"),
+            // Forms do not wait for a node that leaves.
+            (MemberState::Decommissioning, MemberState::Active)
+                if self.check_knows(leader.members(), &member.profile).is_err() =>
+            {
+                never("is of a version that cannot read the cluster's data")
+            }
             (_, MemberState::Draining) if !others.iter().any(could_lead) => {
                 never("is the last voter that is active")
             }
@@ -160,7 +158,7 @@ impl Net {
             }
             _ => {
                 tracing::info!(node = node.0, state = state.name(), "an operator sets the state of a node");
-                store(leader, &[Member { state, ..member }]).await
+                self.store(leader, &[Member { state, ..member }]).await
             }
         }
     }
@@ -171,7 +169,7 @@ impl Net {
         for member in leader.members().present().into_iter().filter(|member| !member.state.stays()) {
             if leader.ranges().all().values().all(|range| !range.has_replica(member.id)) {
                 tracing::info!(node = member.id.0, "a node is removed");
-                store(leader, &[Member { state: MemberState::Removed, ..member }]).await?;
+                self.store(leader, &[Member { state: MemberState::Removed, ..member }]).await?;
             }
         }
         Ok(())
@@ -188,10 +186,12 @@ impl Net {
             nodes: node.status(),
         }
     }
-}
 
-async fn store(leader: &Leader, members: &[Member]) -> Result<Reply, Refusal> {
-    let mut batch = WriteBatch::new();
-    members.iter().for_each(|member| member.put(&mut batch));
-    leader.propose(META, batch).await.map(|_| Reply::Done).map_err(later)
+    /// Under `changing`.
+    async fn store(&self, leader: &Leader, members: &[Member]) -> Result<Reply, Refusal> {
+        let mut batch = WriteBatch::new();
+        members.iter().for_each(|member| member.put(&mut batch));
+        put_forms(&mut batch, &self.forms(leader.members()));
+        leader.propose(META, batch).await.map(|_| Reply::Done).map_err(later)
+    }
 }

@@ -23,7 +23,7 @@ use crate::members::Start;
 
 const MAGIC: &[u8; 7] = b"PHANTOM";
 /// Rises when nodes of two versions can no longer understand each other.
-const PROTOCOL: u8 = 1;
+const PROTOCOL: u8 = 2;
 /// Until TCP has connected: a packet that is lost is not waited for, since another attempt follows.
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 /// For all three steps.

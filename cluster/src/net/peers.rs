@@ -8,13 +8,14 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::WriteHalf;
 use tokio::sync::mpsc;
 
 use super::link::{Link, Purpose};
+use super::receipt::{Owed, PROBE_EVERY};
 use super::{Net, NetError, transfer, wire};
 use crate::NodeId;
-use crate::limits::MAX_FRAME_QUEUE_BYTES;
+use crate::limits::{MAX_FRAME_QUEUE_BYTES, SILENT_LINK};
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, Pulse, Transport};
 
@@ -23,8 +24,6 @@ const MOST_PULSES: usize = 64;
 const MOST_TURNS: usize = 4096;
 /// Pause after a connection could not be made.
 const REDIAL: Duration = Duration::from_millis(50);
-/// A connection whose other end takes nothing for so long is made anew.
-const SILENT_LINK: Duration = Duration::from_secs(2);
 /// What waits is written together up to this size.
 const WRITE_BYTES: usize = 256 << 10;
 
@@ -124,7 +123,7 @@ impl Writer {
                     if told.take().is_some() && is_teller {
                         tracing::info!(node, "a node can be reached again");
                     }
-                    let error = self.write_all(link, first).await;
+                    let error = self.carry(link, first).await;
                     tracing::debug!(node, ?error, "a connection to a node has ended");
                 }
                 Err(error) => {
@@ -139,22 +138,38 @@ impl Writer {
         }
     }
 
-    async fn write_all(&mut self, mut link: Link, mut out: Vec<u8>) -> io::Result<()> {
+    /// That the other end is gone must be known before the next message is lost to it.
+    async fn carry(&mut self, link: Link, first: Vec<u8>) -> io::Result<()> {
+        // So that the operating system, too, lets go of what it holds for the connection.
         link.give_up_after(SILENT_LINK)?;
+        let ((back, forth), owed) = (tokio::io::split(link), Owed::default());
+        tokio::select! {
+            biased;
+            lost = owed.watch(back) => lost,
+            failed = self.write_all(forth, &owed, first) => failed,
+        }
+    }
+
+    async fn write_all(
+        &mut self,
+        mut link: WriteHalf<Link>,
+        owed: &Owed,
+        mut out: Vec<u8>,
+    ) -> io::Result<()> {
+        let mut probes = tokio::time::interval(PROBE_EVERY);
+        probes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             while out.len() < WRITE_BYTES
                 && let Some(more) = self.waiting()
             {
                 out.extend_from_slice(&more);
             }
-            link.write_all(&out).await?;
-            link.flush().await?;
+            owed.write(&mut link, &out).await?;
             self.net.sent_bytes.fetch_add(out.len() as u64, Relaxed);
-            // Nothing ever comes back. That the other end is gone must be known before the next message is lost to it.
             out = tokio::select! {
                 biased;
-                closed = link.read_u8() => return closed.map(drop),
                 Some(next) = self.next() => next,
+                _ = probes.tick() => wire::empty_message(),
             };
         }
     }

@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::link::{Caller, HANDSHAKE_LIMIT, Hello, Link, Preamble, Purpose, Welcome, within};
 use super::tls::{self, Prover};
-use super::{Gate, Net, NetError, Refusal, transfer, wire};
+use super::{Gate, Net, NetError, Refusal, receipt, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
@@ -123,23 +123,46 @@ impl Net {
     }
 
     async fn read_frames(&self, link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
-        let mut link = BufReader::with_capacity(READ_BYTES, link);
-        loop {
-            let frames = wire::frames(wire::read_message(&mut link, wire::LONGEST).await?)?;
+        read_all(link, wire::LONGEST, |message| {
             self.check_member(from, start)?;
-            if self.node()?.deliver(from, frames).is_err() {
+            if self.node()?.deliver(from, wire::frames(message)?).is_err() {
                 self.dropped_frames.fetch_add(1, Relaxed);
             }
-        }
+            Ok(())
+        })
+        .await
     }
 
     async fn read_pulses(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
         link.move_here()?;
-        let mut link = BufReader::new(link);
-        loop {
-            let pulse = wire::pulse(wire::read_message(&mut link, wire::LONGEST_SMALL).await?)?;
+        read_all(link, wire::LONGEST_SMALL, |message| {
             self.check_member(from, start)?;
-            self.node()?.liveness().receive(from, pulse);
+            self.node()?.liveness().receive(from, wire::pulse(message)?);
+            Ok(())
+        })
+        .await
+    }
+}
+
+/// Takes the messages of a connection, and gives receipts for them, until either fails.
+async fn read_all(
+    link: Link,
+    longest: usize,
+    mut take: impl FnMut(Vec<u8>) -> Result<(), NetError>,
+) -> Result<(), NetError> {
+    let (link, receipts) = receipt::receive(link);
+    let mut link = BufReader::with_capacity(READ_BYTES, link);
+    let messages = async {
+        loop {
+            let message = wire::read_message(&mut link, longest).await?;
+            if !message.is_empty() {
+                take(message)?;
+            }
         }
+    };
+    tokio::select! {
+        biased;
+        failed = messages => failed,
+        error = receipts => Err(error.into()),
     }
 }

@@ -6,11 +6,14 @@
 //! |---|---|---|
 //! | frames, until its end | 0 raft | range, kept, type, to, from, term, log term, index, commit, commit term, reject, reject hint, context (length, bytes), entries: how many, then of each type, term, index, data (length, bytes) |
 //! | | 1 stand | range |
-//! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock |
+//! | | 2 line | how many, then of each range, index |
+//! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock, spare |
 //! | | 1 support | term, nanoseconds sent, blank, wall clock |
 //! | | 2 release | term, successor or 0 |
+//! | | 3 trouble | 0 busy, 1 disk full |
 //!
-//! Hellos and requests are JSON; the chunks of a snapshot are write batches.
+//! Hellos and requests are JSON; the chunks of a snapshot are write batches. Among frames and pulses there are empty
+//! messages, and against their direction single bytes travel (`receipt`).
 
 use std::io;
 use std::time::Duration;
@@ -25,7 +28,7 @@ use storage::engine::batch::{get_varint, put_varint};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::lease::nanos;
-use crate::transport::{Frame, Pulse};
+use crate::transport::{Frame, Pulse, Trouble};
 use crate::{NodeId, Term};
 
 const HEADER: usize = 8;
@@ -42,6 +45,12 @@ pub(super) fn put_message(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     let (header, payload) = out[start..].split_at_mut(HEADER);
     header[..4].copy_from_slice(&u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes());
     header[4..].copy_from_slice(&crc32c::crc32c(payload).to_le_bytes());
+}
+
+pub(super) fn empty_message() -> Vec<u8> {
+    let mut out = vec![];
+    put_message(&mut out, |_| {});
+    out
 }
 
 pub(super) async fn write_message(to: &mut (impl AsyncWrite + Unpin), payload: &[u8]) -> io::Result<()> {
@@ -87,6 +96,10 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
     let (range, kept, m) = match frame {
         Frame::Stand(range) => return put_numbers(out, &[1, range.0]),
+        Frame::Line(line) => {
+            put_numbers(out, &[2, line.len() as u64]);
+            return line.iter().for_each(|(range, index)| put_numbers(out, &[range.0, *index]));
+        }
         Frame::Raft { range, kept, message } => (range, kept, message),
     };
     put_numbers(out, &[0, range.0, *kept, m.msg_type as u64, m.to, m.from, m.term, m.log_term, m.index]);
@@ -101,8 +114,9 @@ pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
 
 pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
     match pulse {
-        Pulse::Beat { term, sent, serves, wall_millis } => {
-            put_numbers(out, &[0, term, nanos(sent), serves.map_or(0, |term| term.0), wall_millis]);
+        Pulse::Beat { term, sent, serves, is_spare, wall_millis } => {
+            let serves = serves.map_or(0, |term| term.0);
+            put_numbers(out, &[0, term, nanos(sent), serves, wall_millis, u64::from(is_spare)]);
         }
         Pulse::Support { term, sent, is_blank, wall_millis } => {
             put_numbers(out, &[1, term, nanos(sent), u64::from(is_blank), wall_millis]);
@@ -110,6 +124,7 @@ pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
         Pulse::Release { term, successor } => {
             put_numbers(out, &[2, term, successor.map_or(0, |node| node.0)])
         }
+        Pulse::Trouble(trouble) => put_numbers(out, &[3, trouble as u64]),
     }
 }
 
@@ -146,9 +161,17 @@ impl Reader {
     }
 
     fn frame(&mut self) -> Option<Frame> {
-        match (self.number()?, RangeId(self.number()?)) {
-            (0, range) => Some(Frame::Raft { range, kept: self.number()?, message: self.message()? }),
-            (1, range) => Some(Frame::Stand(range)),
+        match self.number()? {
+            0 => Some(Frame::Raft {
+                range: RangeId(self.number()?),
+                kept: self.number()?,
+                message: self.message()?,
+            }),
+            1 => Some(Frame::Stand(RangeId(self.number()?))),
+            2 => {
+                let line = (0..self.number()?).map(|_| Some((RangeId(self.number()?), self.number()?)));
+                line.collect::<Option<_>>().map(Frame::Line)
+            }
             _ => None,
         }
     }
@@ -188,14 +211,25 @@ impl Reader {
     }
 
     fn pulse(&mut self) -> Option<Pulse> {
-        let (kind, term) = (self.number()?, self.number()?);
+        let kind = self.number()?;
+        if kind == 3 {
+            let told = self.number()?;
+            return [Trouble::Busy, Trouble::DiskFull]
+                .into_iter()
+                .find(|t| *t as u64 == told)
+                .map(Pulse::Trouble);
+        }
+        let term = self.number()?;
         if kind == 2 {
             return Some(Pulse::Release { term, successor: self.optional()?.map(NodeId) });
         }
         let (sent, told, wall_millis) =
             (Duration::from_nanos(self.number()?), self.optional()?, self.number()?);
         match kind {
-            0 => Some(Pulse::Beat { term, sent, serves: told.map(Term), wall_millis }),
+            0 => {
+                let is_spare = self.number()? != 0;
+                Some(Pulse::Beat { term, sent, serves: told.map(Term), is_spare, wall_millis })
+            }
             1 => Some(Pulse::Support { term, sent, is_blank: told.is_some(), wall_millis }),
             _ => None,
         }
@@ -229,13 +263,16 @@ mod tests {
         assert!((1..bytes.len() - 2).all(|cut| frames(bytes[..cut].to_vec()).is_err()));
         bytes[3] = MessageType::MsgPropose as u8;
         assert!(frames(bytes).is_err(), "nobody proposes over the network");
+        let line = Frame::Line(vec![(RangeId(2), 9)]);
+        assert_eq!(frames(b"\x02\x01\x02\x09".to_vec()).unwrap(), [line]);
     }
 
     #[tokio::test]
     async fn pulses_read_back_and_a_flipped_bit_or_a_wild_length_is_refused() {
         let sent = Duration::from_nanos(300);
         for sent in [
-            Pulse::Beat { term: 3, sent, serves: Some(Term(2)), wall_millis: 9 },
+            Pulse::Beat { term: 3, sent, serves: Some(Term(2)), is_spare: true, wall_millis: 9 },
+            Pulse::Trouble(Trouble::DiskFull),
             Pulse::Support { term: 3, sent, is_blank: true, wall_millis: 9 },
             Pulse::Release { term: 3, successor: None },
         ] {

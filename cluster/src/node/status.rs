@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::descriptor::Role;
-use crate::keys::META;
 use crate::members::{Locality, Member, MemberState, Profile};
+use crate::transport::Trouble;
 use crate::{Descriptor, NodeId, Seat};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -19,8 +19,9 @@ pub struct NodeStatus {
     pub state: MemberState,
     /// `leader`, `voter`, `learner`, `none`, or `changing` while it gets or loses its vote, range by range.
     pub role: String,
-    /// `None`: only a leader would know.
+    /// It answers, and its disk is not full. `None`: only a leader would know.
     pub live: Option<bool>,
+    pub disk_full: bool,
     /// Entries of the log that it lacks.
     pub lag: Option<u64>,
     pub version: String,
@@ -43,12 +44,14 @@ impl Node {
         self.members().all().values().map(|member| node_status(self, member, leader)).collect()
     }
 
-    /// Whether it has its place. A node that has just joined waits for the ranges, and the first three for their votes:
-    /// until then the cluster would not survive its founder.
+    /// See [`Shared::is_settled`](crate::driver::Shared::is_settled).
     pub fn is_settled(&self) -> bool {
-        let staying = self.members().present().iter().filter(|member| member.state.stays()).count();
-        let voters = self.ranges().get(META).map(|meta| meta.nodes(&[Role::Voter]));
-        voters.is_some_and(|voters| voters.len() > 1 || voters == [self.id] || staying < 3)
+        self.shared.is_settled(self.id)
+    }
+
+    /// Whether its log or its engine has just found no room.
+    pub fn has_full_disk(&self) -> bool {
+        self.liveness().trouble(self.id) == Some(Trouble::DiskFull)
     }
 }
 
@@ -64,6 +67,7 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
         _ => "changing",
     };
     let follower = node.followers().get(&id).copied();
+    let disk_full = node.liveness().trouble(id) == Some(Trouble::DiskFull);
     let (live, lag, clock_offset_ms) = match follower {
         _ if id == node.id() => (Some(true), (leader == Some(id)).then_some(0), Some(0)),
         Some(follower) => (
@@ -81,7 +85,8 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
         locality,
         state: member.state,
         role: role.to_owned(),
-        live,
+        live: live.map(|live| live && !disk_full),
+        disk_full,
         lag,
         version,
         clock_offset_ms,

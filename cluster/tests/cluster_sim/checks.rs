@@ -133,6 +133,11 @@ impl World {
         }
         let is_up = |node: &&NodeId| self.hosts.get(node).is_some_and(|host| host.process.is_some());
         let (live, live_voters) = (all.iter().filter(is_up).count(), voters.iter().filter(is_up).count());
+        let is_unsettled =
+            |p: &&Process| all.contains(&p.pid.node) && !p.driver.shared().is_settled(p.pid.node);
+        if let Some(process) = self.processes().find(is_unsettled) {
+            return Some(format!("node {} is not ready", process.pid.node.0));
+        }
         let wanted = (live - (1 - live % 2)).min(MOST_VOTERS);
         let is_right =
             voters.len() % 2 == 1 && voters.len() >= wanted && live_voters == voters.len().min(live);

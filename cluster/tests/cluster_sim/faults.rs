@@ -20,6 +20,8 @@ pub(crate) enum Kind {
     Partition,
     OneWay,
     Ring,
+    Muffle,
+    Skew,
     Pause,
     Drift,
     Jump,
@@ -38,11 +40,13 @@ pub(crate) enum Kind {
 }
 
 /// With their weights.
-const KINDS: [(Kind, usize); 21] = [
+const KINDS: [(Kind, usize); 23] = [
     (Kind::Weather, 10),
     (Kind::Partition, 6),
     (Kind::OneWay, 5),
     (Kind::Ring, 4),
+    (Kind::Muffle, 4),
+    (Kind::Skew, 4),
     (Kind::Pause, 5),
     (Kind::Drift, 6),
     (Kind::Jump, 3),
@@ -69,6 +73,8 @@ pub(crate) enum Fault {
         kinds: Vec<Kind>,
     },
     Reconnect(Vec<(NodeId, NodeId)>),
+    Unmuffle(Vec<(NodeId, NodeId)>),
+    Unskew,
     Calm,
     Room(NodeId),
 }
@@ -88,6 +94,8 @@ impl World {
     pub(crate) fn heal(&mut self) {
         self.tell(format_args!("all heals"));
         self.net.cut.clear();
+        self.net.muffled.clear();
+        self.net.skewed.clear();
         self.net.weather = Weather::default();
         for node in self.nodes() {
             let host = self.host(node);
@@ -107,6 +115,8 @@ impl World {
             }
             Fault::Next { .. } => {}
             Fault::Reconnect(links) => self.net.cut.retain(|link| !links.contains(link)),
+            Fault::Unmuffle(links) => self.net.muffled.retain(|link| !links.contains(link)),
+            Fault::Unskew => self.net.skewed.clear(),
             Fault::Calm => self.net.weather = Weather::default(),
             Fault::Room(node) => self.host(node).set_faults(|faults| faults.space = None),
         }
@@ -131,6 +141,11 @@ impl World {
             Kind::Partition => self.partition(node, lasts),
             Kind::OneWay => self.partition_one_way(node, lasts),
             Kind::Ring => self.ring(lasts),
+            Kind::Muffle => {
+                let is_mute = self.chance(50);
+                self.muffle(2 * lasts, |from, to| node == if is_mute { from } else { to });
+            }
+            Kind::Skew => self.skew(lasts),
             Kind::Pause => self.pause(node, lasts),
             Kind::Drift => self.drift(node),
             Kind::Jump => self.jump(node),
@@ -161,11 +176,35 @@ impl World {
 
     /// Cuts the links for which `is_cut` holds.
     pub(crate) fn cut(&mut self, lasts: u64, is_cut: impl Fn(NodeId, NodeId) -> bool) {
-        let nodes = self.nodes();
-        let links = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
-        let links: Vec<_> = links.filter(|(from, to)| from != to && is_cut(*from, *to)).collect();
+        let links = self.links(is_cut);
         self.net.cut.extend(&links);
         self.after(lasts, Due::Fault(Fault::Reconnect(links)));
+    }
+
+    /// As `cut`, for frames alone.
+    pub(crate) fn muffle(&mut self, lasts: u64, is_muffled: impl Fn(NodeId, NodeId) -> bool) {
+        let links = self.links(is_muffled);
+        self.net.muffled.extend(&links);
+        self.count(Tally::Muffled);
+        self.after(lasts, Due::Fault(Fault::Unmuffle(links)));
+    }
+
+    fn links(&self, like: impl Fn(NodeId, NodeId) -> bool) -> Vec<(NodeId, NodeId)> {
+        let nodes = self.nodes();
+        let links = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
+        links.filter(|(from, to)| from != to && like(*from, *to)).collect()
+    }
+
+    /// The followers take turns in falling behind in one range each.
+    pub(crate) fn skew(&mut self, lasts: u64) {
+        let Some(leader) = self.leader() else { return };
+        let (node, mut ranges) =
+            (leader.pid.node, Vec::from_iter(leader.driver.shared().ranges.all().into_keys()));
+        rand::seq::SliceRandom::shuffle(&mut ranges[..], &mut self.rng);
+        let followers = self.nodes().into_iter().filter(|other| *other != node);
+        self.net.skewed.extend(followers.zip(ranges.into_iter().cycle()));
+        self.count(Tally::Skewed);
+        self.after(lasts, Due::Fault(Fault::Unskew));
     }
 
     fn side_of(&mut self, node: NodeId) -> Vec<NodeId> {

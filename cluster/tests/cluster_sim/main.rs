@@ -94,7 +94,9 @@ fn seeds_hold_the_invariants() {
 /// The bounds are in virtual time, which no load of the machine moves.
 #[test]
 fn another_node_takes_over() {
-    use Mishap::{Deaf, DiskFull, DiskStall, HandOver, Kill, Mute, Partition, Pause};
+    use Mishap::{
+        Deaf, DiskFull, DiskStall, FramesUnheard, FramesUnsent, HandOver, Kill, Mute, Partition, Pause,
+    };
     let bounds = [
         (Kill, SECOND),
         (Pause, SECOND),
@@ -104,6 +106,8 @@ fn another_node_takes_over() {
         (DiskFull, SECOND),
         (Deaf, 2 * SECOND),
         (HandOver, 200 * MS),
+        (FramesUnsent, 4 * SECOND),
+        (FramesUnheard, 4 * SECOND),
     ];
     for (mishap, median) in bounds {
         let course = |world: &mut World| {
@@ -112,18 +116,50 @@ fn another_node_takes_over() {
         };
         let times = Times(passes(seeds(CALM_PART), course).concat());
         eprintln!("writes resume after {mishap:?} of the leader: {times}");
-        assert!(times.percentile(50) <= median && times.percentile(100) <= 3 * SECOND, "{mishap:?}: {times}");
+        let worst = (median + SECOND).max(3 * SECOND);
+        assert!(times.percentile(50) <= median && times.percentile(100) <= worst, "{mishap:?}: {times}");
     }
 }
 
 #[test]
 fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
-    use Mishap::{Deaf, DiskFull, DiskStall, Kill, Mute, Partition, Pause};
+    use Mishap::{Deaf, DiskFull, DiskStall, FramesUnheard, FramesUnsent, Kill, Mute, Partition, Pause};
     passes(seeds(CALM_PART), |world| {
         world.found()?;
-        [Kill, Pause, DiskStall, DiskFull, Partition, Deaf, Mute, Kill]
+        [Kill, Pause, DiskStall, DiskFull, Partition, Deaf, Mute, FramesUnsent, FramesUnheard, Kill]
             .into_iter()
             .try_for_each(|m| world.follower_returns(m))
+    });
+}
+
+#[test]
+fn followers_whose_disks_hang_or_are_full_cost_nobody_the_lease() {
+    passes(seeds(CALM_PART), |world| {
+        world.found()?;
+        [Mishap::DiskStall, Mishap::DiskFull].into_iter().try_for_each(|m| world.all_followers_suffer(m))
+    });
+}
+
+#[test]
+fn followers_that_have_cut_their_logs_elect_a_leader() {
+    passes(seeds(2), World::leader_dies_after_cuts);
+    let planted = Some(PlantedBug::CutAcrossLine);
+    let mut broken =
+        (0..BUG_SEEDS).filter_map(|seed| run(seed, planted, World::leader_dies_after_cuts).err());
+    eprintln!("without lines: {}", broken.find(|why| why.contains("nobody serves")).expect("no leader"));
+}
+
+#[test]
+fn an_idle_cluster_rests() {
+    passes(seeds(CALM_PART), |world| {
+        world.found()?;
+        world.idle()?;
+        let leader = world.leading_node()?;
+        let away = world.nodes().into_iter().find(|node| *node != leader).expect("there are three");
+        world.befall(away, Mishap::Kill, 60 * SECOND)?;
+        world.idle()?;
+        world.heal();
+        world.come_to_rest()
     });
 }
 

@@ -9,6 +9,7 @@ use cluster::members::MemberState;
 use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, Pulse, Transport};
 use parking_lot::Mutex;
+use storage::engine::RangeId;
 
 use crate::report::Tally;
 use crate::world::{Due, MS, Pid, Verdict, World};
@@ -67,6 +68,12 @@ pub(crate) struct Net {
     pub(crate) weather: Weather,
     /// Nothing passes from the first node to the second.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
+    /// Pulses and snapshots pass from the first node to the second, frames do not.
+    pub(crate) muffled: BTreeSet<(NodeId, NodeId)>,
+    /// A node hears nothing of a range, and so falls behind in that one alone.
+    pub(crate) skewed: BTreeSet<(NodeId, RangeId)>,
+    /// Packets of frames that have been sent.
+    pub(crate) frames: u64,
     /// Snapshots, by sender and receiver, for whose installation the sender waits.
     pub(crate) installs: Vec<(Pid, Pid)>,
     /// When the last packet of a connection arrives; pulses have their own.
@@ -87,10 +94,18 @@ impl World {
         snapshots.into_iter().for_each(|(to, export)| self.begin_transfer(pid, to, export));
     }
 
-    fn send(&mut self, packet: Packet) {
+    fn send(&mut self, mut packet: Packet) {
         let weather = self.net.weather;
         if self.net.cut.contains(&(packet.from, packet.to)) {
             return;
+        }
+        if let Payload::Frames(frames) = &mut packet.payload {
+            self.net.frames += 1;
+            let is_skewed = |range: &RangeId| self.net.skewed.contains(&(packet.to, *range));
+            frames.retain(|frame| !matches!(frame, Frame::Raft { range, .. } if is_skewed(range)));
+            if frames.is_empty() || self.net.muffled.contains(&(packet.from, packet.to)) {
+                return;
+            }
         }
         if self.chance(weather.dropped) {
             return self.count(Tally::Dropped);

@@ -14,7 +14,7 @@ macro_rules! tallies {
 
 tallies! {
     Dropped, Delayed, Reordered, Repeated, QueueFull,
-    WholePartition, OneWayPartition, RingPartition,
+    WholePartition, OneWayPartition, RingPartition, Muffled, Skewed,
     Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRefused,
     Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInPromise, CrashInInstall,
     HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,

@@ -133,7 +133,52 @@ impl World {
         }
     }
 
-    fn befall(&mut self, node: NodeId, mishap: Mishap, lasts: u64) -> Verdict {
+    /// Commits wait, but another leader would do no better.
+    pub(crate) fn all_followers_suffer(&mut self, mishap: Mishap) -> Verdict {
+        let (leader, term) = (self.leading_node()?, self.ledger.serving());
+        for node in self.nodes().into_iter().filter(|node| *node != leader) {
+            self.befall(node, mishap, 8 * SECOND)?;
+        }
+        self.run_for(9 * SECOND)?;
+        self.come_to_rest()?;
+        match self.ledger.serving() == term {
+            true => Ok(()),
+            false => Err(format!("{mishap:?} of all followers has cost the lease")),
+        }
+    }
+
+    /// Each follower lags in another range while all logs outgrow their size; then the leader dies for the rest of the run.
+    pub(crate) fn leader_dies_after_cuts(&mut self) -> Verdict {
+        self.found()?;
+        let (leader, lasts) = (self.leading_node()?, self.random(SECOND..3 * SECOND));
+        self.skew(lasts);
+        self.load.is_probing = true;
+        self.run_for(lasts - MS)?;
+        self.end(leader, Ending::PowerCut, RUN)?;
+        self.wait_for_commits(COMMITS_WITHIN)?;
+        self.heal();
+        self.come_to_rest()
+    }
+
+    /// Without load no frame travels and no node looks at its groups; also while a follower is away.
+    pub(crate) fn idle(&mut self) -> Verdict {
+        let is_awake = |world: &World| {
+            world.processes().find(|p| !p.driver.rests()).map(|p| format!("node {} is awake", p.pid.node.0))
+        };
+        self.load.is_quiet = true;
+        self.run_for(6 * SECOND)?;
+        let frames = self.net.frames;
+        for _ in 0..100 {
+            self.run_for(30 * MS)?;
+            is_awake(self).map_or(Ok(()), Err)?;
+        }
+        match self.net.frames - frames {
+            0 => Ok(()),
+            sent => Err(format!("an idle cluster has sent {sent} packets of frames")),
+        }
+    }
+
+    pub(crate) fn befall(&mut self, node: NodeId, mishap: Mishap, lasts: u64) -> Verdict {
         self.tell(format_args!("{mishap:?} at node {} for {} ms", node.0, lasts / MS));
         match mishap {
             Mishap::Kill => return self.end(node, Ending::PowerCut, lasts),
@@ -150,6 +195,8 @@ impl World {
             Mishap::Partition => self.cut(lasts, |from, to| from == node || to == node),
             Mishap::Deaf => self.cut(lasts, |_, to| to == node),
             Mishap::Mute => self.cut(lasts, |from, _| from == node),
+            Mishap::FramesUnsent => self.muffle(lasts, |from, _| from == node),
+            Mishap::FramesUnheard => self.muffle(lasts, |_, to| to == node),
             Mishap::HandOver => {
                 let pid = self.host(node).process.as_ref().expect("all run in a calm").pid;
                 return self.post(pid, Event::HandOver);
@@ -168,5 +215,8 @@ pub(crate) enum Mishap {
     Partition,
     Deaf,
     Mute,
+    /// Its pulses arrive, its frames do not; or those of the others to it.
+    FramesUnsent,
+    FramesUnheard,
     HandOver,
 }

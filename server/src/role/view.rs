@@ -6,7 +6,7 @@ use cluster::NodeId;
 use cluster::NodeStatus;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
-use cluster::net::Net;
+use cluster::net::{FormError, Net};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::{Feature, Requirements};
@@ -115,15 +115,18 @@ fn node_row(status: NodeStatus) -> NodeRow {
 impl Requirements for View {
     /// In the middle of an upgrade nothing is written that a node could not read when it comes to lead.
     fn require(&self, feature: &'static Feature) -> storage::Result<()> {
-        let members = self.cluster.members().all();
-        let mut others =
-            members.values().filter(|member| member.state.stays() && member.id != self.cluster.id());
-        match others.find(|member| !member.profile.knows.iter().any(|name| name == feature.name)) {
-            Some(old) if !self.store.names(feature.name) => {
-                Err(storage::Error::NewerThanNode { feature: feature.name, node: old.id.0 })
-            }
-            _ => self.store.require(feature),
+        match (&self.net, self.cluster.leader()) {
+            (Some(net), Some(leader)) => net.require(&leader, feature.name).map_err(|error| match error {
+                FormError::Unknown(node) => {
+                    storage::Error::NewerThanNode { feature: feature.name, node: node.0 }
+                }
+                FormError::Propose(error) => storage::Error::Engine(error.to_string()),
+            })?,
+            // A session that has outlived its lease commits nothing.
+            (Some(_), None) if !self.cluster.members().forms().contains(feature.name) => return Ok(()),
+            _ => {}
         }
+        self.store.require(feature)
     }
 }
 

@@ -46,6 +46,18 @@ async fn a_spare_node_gets_the_vote_of_a_dead_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stored_form_passes_the_gate_and_the_next_leader_names_it() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [first, ..] = nodes.parts().await;
+    nodes.value(first, "CREATE EXTENSION citext").await;
+    nodes.kill(first);
+    let next = nodes.leader().await;
+    assert_eq!(nodes.value(next, "SELECT 'A'::citext = 'a'").await, "t");
+    let named = std::fs::read_to_string(nodes.dir(next).join("FEATURES")).unwrap();
+    assert!(named.contains("extension-citext"), "{named}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_last_node_is_recovered_and_grows_again() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, last] = nodes.parts().await;

@@ -36,7 +36,7 @@ async fn a_secure_cluster_takes_who_knows_its_token() {
     for garbage in [
         &b"GET / HTTP/1.1\r\n\r\n"[..],
         b"PHANTOM\x09\x01\0\0\0\0\0\0\0\0",
-        b"PHANTOM\x01\x01\0\0\0\0\0\0\0\0\xff\xff\xff\xff\xff",
+        b"PHANTOM\x02\x01\0\0\0\0\0\0\0\0\xff\xff\xff\xff\xff",
     ] {
         std::net::TcpStream::connect(&address).unwrap().write_all(garbage).unwrap();
     }

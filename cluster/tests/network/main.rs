@@ -1,0 +1,123 @@
+//! Nodes with their real threads and connections in one process, for what the simulator's network stands in for. Each runs
+//! on a `machine` behind a `proxy`.
+
+mod machine;
+mod proxy;
+
+use cluster::keys::META;
+use cluster::members::MemberState;
+use cluster::net::{FormError, Refusal};
+use cluster::{NodeId, ProposeError};
+use machine::{Machine, NEW, OLD, comes, leader, run, three, write};
+use proxy::Proxy;
+use storage::vfs::Faults;
+
+#[test]
+fn a_link_that_takes_entries_and_passes_none_on_is_made_anew() {
+    let all = three([NEW; 3]);
+    let (_, leader) = leader(&all);
+    write(&leader).unwrap();
+    all.iter().for_each(|machine| machine.proxy.hang_open_links());
+    write(&leader).unwrap();
+    assert!(!leader.lease().is_over());
+}
+
+#[test]
+fn a_leader_whose_entries_never_arrive_gives_up() {
+    let all = three([NEW; 3]);
+    let (_, first) = leader(&all);
+    all.iter().for_each(|machine| machine.proxy.hang_all_links());
+    assert_eq!(write(&first), Err(ProposeError::Unknown));
+    assert!(first.lease().is_over());
+    all.iter().for_each(|machine| machine.proxy.hang_open_links());
+    comes("a commit", || write(&leader(&all).1).ok());
+}
+
+#[test]
+fn a_node_with_a_full_disk_says_so_until_it_has_room() {
+    let all = three([NEW; 3]);
+    let (at, leader) = leader(&all);
+    let full = &all[(at + 1) % 3];
+    let is_shown = |is_full: bool| {
+        let status = leader.status().into_iter().find(|node| node.id == full.node().id()).unwrap();
+        let is_known = full.node().has_full_disk() == is_full
+            && leader.followers().get(&full.node().id())?.is_caught_up() != is_full;
+        (is_known && status.disk_full == is_full && status.live == Some(!is_full)).then_some(())
+    };
+    full.disk.set_faults(Faults { space: Some(0), ..Faults::default() });
+    comes("the full disk", || write(&leader).ok().and(is_shown(true)));
+    assert!(!leader.has_full_disk());
+    full.disk.set_faults(Faults::default());
+    comes("room", || is_shown(false));
+}
+
+#[test]
+fn a_node_that_replaces_a_lost_one_is_settled_when_it_votes_and_a_spare_one_without() {
+    let mut all = three([NEW; 3]);
+    let proxy = all.remove((leader(&all).0 + 1) % 3).proxy.clone();
+    // It gets its snapshot, and cannot catch up.
+    proxy.hang_all_links();
+    let mut heir = Machine::at(proxy);
+    heir.start(NEW, Some(all[0].address())).unwrap();
+    comes("its snapshot", || heir.node().ranges().get(META).and(heir.node().leader_id()));
+    assert!(!heir.node().is_settled());
+    heir.proxy.hang_open_links();
+    comes("its place", || heir.node().is_settled().then_some(()));
+    assert!(heir.votes());
+    let mut spare = Machine::at(Proxy::start());
+    spare.start(NEW, Some(all[0].address())).unwrap();
+    comes("the place of the spare", || spare.node().is_settled().then_some(()));
+    assert!(!spare.votes());
+}
+
+fn require(all: &[Machine]) -> Result<(), FormError> {
+    comes("an answer", || {
+        let (at, leader) = leader(all);
+        Some(all[at].net().require(&leader, "novelty"))
+            .filter(|answer| !matches!(answer, Err(FormError::Propose(_))))
+    })
+}
+
+#[test]
+fn a_new_form_waits_for_the_last_old_node_which_cannot_come_back_under_any_leader() {
+    let mut all = three([NEW, NEW, OLD]);
+    assert_eq!(require(&all), Err(FormError::Unknown(NodeId(3))));
+    all[2].stop();
+    assert_eq!(require(&all), Err(FormError::Unknown(NodeId(3))), "it may come back as it is");
+    all[2].start(NEW, None).unwrap();
+    comes("the form", || require(&all).ok());
+
+    // The next leader has not been asked for the form.
+    let (at, _) = leader(&all);
+    all[at].stop();
+    let (next, _) = leader(&all);
+    let too_old = Refusal::TooOld { lacks: "novelty".to_owned(), version: OLD.0.to_owned() };
+    let refused = Machine::at(Proxy::start()).start(OLD, Some(all[next].address())).unwrap_err();
+    assert!(refused.to_string().ends_with(&too_old.to_string()), "{refused}");
+    all[at].start(OLD, None).unwrap();
+    assert_eq!(run(all[at].net().expelled()), too_old);
+    assert_eq!(
+        all[at].net().check_own_forms(all[at].node().members()),
+        Err(too_old),
+        "nor would it serve if it were elected"
+    );
+    all[at].stop();
+    all[at].start(NEW, None).unwrap();
+    comes("its return", || all[at].node().leader_id());
+    assert_eq!(all[at].net().check_own_forms(all[at].node().members()), Ok(()));
+}
+
+#[test]
+fn an_old_node_that_leaves_holds_no_form_up_and_is_not_taken_back() {
+    let mut all = three([NEW, NEW, OLD]);
+    // A spare that never runs: the old node keeps its vote.
+    let mut spare = Machine::at(Proxy::start());
+    spare.proxy.hang_all_links();
+    spare.start(NEW, Some(all[0].address())).unwrap();
+    spare.stop();
+    run(all[0].operator().set_state(NodeId(3), MemberState::Decommissioning)).unwrap();
+    all[2].stop();
+    require(&all).unwrap();
+    let refused = run(all[0].operator().set_state(NodeId(3), MemberState::Active)).unwrap_err();
+    assert!(refused.to_string().contains("cannot read the cluster's data"), "{refused}");
+}
