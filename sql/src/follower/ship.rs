@@ -123,8 +123,9 @@ async fn line(node: &SqlNode) -> Option<Line> {
     if let Some(idle) = node.followers.take() {
         return Some(idle);
     }
+    let place = node.followers.place()?;
     let (follower, stream) = timeout(PATIENCE, node.options.cluster.follower()).await.ok()??;
-    Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream) })
+    Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream), _place: place })
 }
 
 impl Shipped {

@@ -4,9 +4,12 @@ use crate::shared::Stream;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use txn::Fence;
 
+/// Streams that are open at once. Each is a file descriptor on both nodes, and a session can keep any number of portals open.
+const MOST_STREAMS: usize = 64;
 /// Idle streams that are kept.
 const MOST_IDLE: usize = 32;
 /// How long a stream gets new statements. Then the cluster is asked again, which knows who has come and who drains.
@@ -18,6 +21,7 @@ pub(crate) struct Line {
     pub(crate) opened: Instant,
     /// Never locked: the mutex lets a portal that holds it be shared between threads.
     pub(crate) stream: Mutex<Box<dyn Stream>>,
+    pub(crate) _place: OwnedSemaphorePermit,
 }
 
 /// A fence, with what was true when it was made.
@@ -28,13 +32,28 @@ pub(crate) struct Fenced {
     pub(crate) made: Instant,
 }
 
-#[derive(Default)]
 pub(crate) struct Followers {
+    places: Arc<Semaphore>,
     idle: Mutex<Vec<Line>>,
     last: Mutex<Option<Arc<Fenced>>>,
 }
 
+impl Default for Followers {
+    fn default() -> Followers {
+        Followers {
+            places: Arc::new(Semaphore::new(MOST_STREAMS)),
+            idle: Mutex::default(),
+            last: Mutex::default(),
+        }
+    }
+}
+
 impl Followers {
+    /// For one more stream, if there may be one.
+    pub(crate) fn place(&self) -> Option<OwnedSemaphorePermit> {
+        self.places.clone().try_acquire_owned().ok()
+    }
+
     pub(crate) fn take(&self) -> Option<Line> {
         let mut idle = self.idle.lock();
         idle.retain(|line| line.opened.elapsed() < STREAM_LASTS);

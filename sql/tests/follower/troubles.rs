@@ -79,6 +79,24 @@ async fn a_cancel_and_a_portal_that_goes_end_the_work_of_the_follower() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn open_portals_hold_only_so_many_streams_and_the_leader_runs_the_others() {
+    let pair = Pair::start().await;
+    let (mut client, mut portals) = (pair.client("follower"), vec![]);
+    client.rows(SETUP).await;
+    client.rows("BEGIN").await;
+    client.parse("all", "SELECT k FROM t").await;
+    for _ in 0..70 {
+        let mut portal = client.bind("all", &[]).unwrap();
+        client.fetch(&mut portal, Some(1)).await.unwrap();
+        portals.push(portal);
+    }
+    assert_eq!(pair.statements(), 64);
+    assert_eq!(client.fetch(&mut portals[69], None).await.unwrap().0.lines().count(), 999);
+    portals.clear();
+    assert_eq!(pair.there(&mut client, "SELECT count(*) FROM t").await, "1000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn garbage_collection_waits_for_the_follower_and_old_definitions_are_found_after_it() {
     let pair = Pair::with(Limits { gc_ttl: Duration::ZERO, ..Limits::default() }).await;
     let (mut writer, mut client, db) = (pair.client("leader"), pair.client("follower"), &pair.node.db);
