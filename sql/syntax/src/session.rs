@@ -273,6 +273,10 @@ pub(super) fn assignment(c: &mut Cursor<'_>) -> Result<(String, Option<Vec<Strin
     if c.take(&["default"]) {
         return Ok((name, None));
     }
+    // A reserved word, and a value of this setting.
+    if name.eq_ignore_ascii_case("phantom.read_from") && c.take(&["any"]) {
+        return Ok((name, Some(vec!["any".to_owned()])));
+    }
     Ok((name, Some(c.list(setting_value)?)))
 }
 
