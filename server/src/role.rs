@@ -130,14 +130,14 @@ impl Role {
         while !self.is_closing() {
             match self.node.cluster.leader() {
                 Some(leader) => self.lead(leader).await?,
-                None => self.follow().await,
+                None => self.follow().await?,
             }
         }
         Ok(())
     }
 
     /// Until this node gets the lease.
-    async fn follow(self: &Arc<Role>) {
+    async fn follow(self: &Arc<Role>) -> Result<(), String> {
         let following = Following::start(self);
         *self.following.write() = Some(following.clone());
         tokio::select! {
@@ -146,7 +146,7 @@ impl Role {
         }
         *self.following.write() = None;
         self.earlier_reads.fetch_add(following.statements(), Relaxed);
-        following.stop().await;
+        self.see_to(following.stop()).await
     }
 
     /// Tells where the leader is, until it is here.
@@ -185,8 +185,12 @@ impl Role {
         *self.sessions.write() = Arc::downgrade(&leading.sessions);
         self.serve(&leading, &leader).await;
         self.serving.send_replace(Serving::Nobody);
-        // The next lease need not wait for statements that take their time to notice.
-        let ended = tokio::spawn(leading.end());
+        self.see_to(leading.end()).await
+    }
+
+    /// The next lease need not wait for statements that take their time to notice their end; the end of the process does.
+    async fn see_to(&self, end: impl Future<Output = ()> + Send + 'static) -> Result<(), String> {
+        let ended = tokio::spawn(end);
         if self.is_closing() {
             ended.await.map_err(|error| error.to_string())?;
         }

@@ -61,10 +61,11 @@ impl Following {
         }
     }
 
-    /// Before another handler takes the replica's place: what that does not hear of, no statement may read.
-    pub(super) async fn stop(&self) {
+    /// Before another handler takes the replica's place: what that does not hear of, no answer may hold. Answers end at once;
+    /// the future waits for the threads.
+    pub(super) fn stop(self: Arc<Following>) -> impl Future<Output = ()> {
         self.stopped.cancel();
-        self.reader.stop().await;
+        async move { self.reader.stop().await }
     }
 }
 
