@@ -82,12 +82,18 @@ impl Checkpointer {
     }
 
     pub(super) fn run(&self) -> Result<()> {
+        let mut is_told = false;
         while self.wait() {
             match self.checkpoint() {
-                Ok(durable) => self.mailbox.post(Event::Durable(durable)),
+                Ok(durable) => {
+                    is_told = false;
+                    self.mailbox.post(Event::Durable(durable));
+                }
                 // Nothing is lost: the log keeps what the engine could not write.
                 Err(crate::Error::Storage(error @ storage::Error::DiskFull { .. })) => {
-                    tracing::error!(%error, "checkpoint failed; the log is kept");
+                    if !std::mem::replace(&mut is_told, true) {
+                        tracing::error!(%error, "checkpoints fail; the log is kept");
+                    }
                 }
                 Err(error) => return Err(error),
             }
