@@ -140,3 +140,25 @@ async fn the_largest_rows_reach_the_followers() {
     nodes.kill(1);
     assert_eq!(nodes.value(2, "SELECT length(pad) >> 20 FROM t").await, "34");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_rows_stay_deleted_on_followers_when_their_versions_are_collected() {
+    let mut nodes = Nodes::three(&["--insecure", "--gc-ttl", "1s"]).await;
+    let leader = nodes.leader().await;
+    let client = nodes.client(leader).await;
+    let collected = async |what: &str, counter: &str, least: f64| {
+        comes(what, async || (metric(&nodes.running[&leader], counter) >= least).then_some(())).await;
+    };
+    value(&client, "CREATE TABLE t (k int PRIMARY KEY, v int, pad text)").await;
+    value(&client, "INSERT INTO t SELECT k, 0, repeat(md5(k::text), 30) FROM generate_series(1, 30000) k")
+        .await;
+    value(&client, "UPDATE t SET v = 1").await;
+    collected("the leader's compaction", "phantomdb_gc_versions_removed_total ", 30_000.0).await;
+    let compacted = metric(&nodes.running[&leader], "phantomdb_engine_compacted_bytes_total ");
+    for last in (500..=30_000).step_by(500) {
+        value(&client, &format!("DELETE FROM t WHERE k BETWEEN 2 AND {last}")).await;
+    }
+    collected("the sweep", "phantomdb_engine_compacted_bytes_total ", compacted + 1.0).await;
+    nodes.kill(leader);
+    assert_eq!(nodes.value(leader % 3 + 1, "SELECT count(*) || ' ' || min(v) FROM t").await, "1 1");
+}
