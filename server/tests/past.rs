@@ -116,3 +116,56 @@ async fn a_moment_within_a_pause_reads_the_same_after_later_commits_and_a_restar
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_past_gives_no_role_back_what_it_has_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (admin, eve, exporter) = (connect(&server).await, connect(&server).await, connect(&server).await);
+    let setup = "create role adm superuser; create role eve in role adm;
+        create table whole as select 1 as a; create table part as select 1 as a; create table own as select 1 as a;
+        create table guarded as select generate_series(1, 2) as a; create table kept as select 7 as a;
+        grant select on whole, guarded, kept to eve; grant select (a) on part to eve; alter table own owner to eve;
+        create function lent() returns int security definer language sql as 'select a from whole'";
+    admin.batch_execute(setup).await.unwrap();
+    eve.batch_execute("set session authorization eve; select pg_sleep(0.01)").await.unwrap();
+    let then = one(&admin, "select clock_timestamp()").await;
+    exporter.batch_execute("begin isolation level repeatable read; select pg_sleep(0.01)").await.unwrap();
+    let id = one(&exporter, "select pg_export_snapshot()").await;
+    let revoke = "revoke adm from eve; revoke select on whole from eve; revoke select (a) on part from eve;
+        alter table own owner to postgres; drop function lent; update kept set a = 8;
+        alter table guarded enable row level security; create policy low on guarded using (a < 2)";
+    admin.batch_execute(revoke).await.unwrap();
+
+    for begin in [
+        format!("begin as of system time '{then}'"),
+        format!("begin isolation level repeatable read; set transaction snapshot '{id}'"),
+    ] {
+        for lost in ["set role adm", "table whole", "table part", "table own", "select lent()"] {
+            eve.batch_execute(&begin).await.unwrap();
+            assert!(ask(&eve, lost).await.unwrap_err().starts_with("42501"), "{begin}; {lost}");
+            eve.batch_execute("rollback").await.unwrap();
+        }
+        eve.batch_execute(&begin).await.unwrap();
+        assert_eq!(ask(&eve, "table guarded; table kept; commit").await.unwrap(), ["1", "7"]);
+    }
+    drop((admin, eve, exporter));
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_moment_of_one_query_is_not_that_of_the_next() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client.batch_execute("create table t as select 1 as a").await.unwrap();
+    let then = one(&client, "select clock_timestamp() from pg_sleep(0.01)").await;
+    client.batch_execute("select pg_sleep(0.01); update t set a = 2").await.unwrap();
+    let past = format!("select a from t as of system time '{then}'");
+    for next in ["table t", "select a from t as of system time '-0s'", "begin"] {
+        assert!(ask(&client, &format!("{past}; {next}")).await.unwrap_err().starts_with("25001"), "{next}");
+    }
+    assert_eq!(ask(&client, &format!("{past}; {past}; commit; table t")).await.unwrap(), ["1", "1", "2"]);
+    drop(client);
+    server.shutdown().await.unwrap();
+}

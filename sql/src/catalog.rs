@@ -7,7 +7,8 @@
 //! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
-//! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones.
+//! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
+//!   which are read with the `rights` of now.
 
 pub(crate) mod builtin;
 mod collations;
@@ -18,6 +19,7 @@ pub(crate) mod kept_text;
 pub(crate) mod keys;
 mod overlay;
 mod partitions;
+mod rights;
 mod rows;
 pub(crate) mod sagas;
 pub(crate) mod sequences;

@@ -137,6 +137,22 @@ impl Descriptor {
         }
     }
 
+    pub(crate) fn owner_mut(&mut self) -> Option<&mut Oid> {
+        match self {
+            Descriptor::Database(d) => Some(&mut d.owner),
+            Descriptor::Schema(d) => Some(&mut d.owner),
+            Descriptor::Table(d) => Some(&mut d.owner),
+            Descriptor::Sequence(d) => Some(&mut d.owner),
+            Descriptor::View(d) => Some(&mut d.owner),
+            Descriptor::Type(d) => Some(&mut d.owner),
+            Descriptor::Composite(d) => Some(&mut d.owner),
+            Descriptor::Function(d) => Some(&mut d.owner),
+            Descriptor::Collation(d) => Some(&mut d.owner),
+            Descriptor::Extension(d) => Some(&mut d.owner),
+            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
+        }
+    }
+
     /// Its privilege list, to change it; `None` for what has none.
     pub fn acl_mut(&mut self) -> Option<&mut Option<Vec<AclItem>>> {
         match self {

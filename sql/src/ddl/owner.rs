@@ -38,7 +38,7 @@ pub(super) fn give(object: &mut Descriptor, new: Oid, cx: &ExecContext<'_>) -> R
 }
 
 fn replace_owner(object: &mut Descriptor, new: Oid) {
-    let Some(old) = owner_mut(object).map(|owner| std::mem::replace(owner, new)) else { return };
+    let Some(old) = object.owner_mut().map(|owner| std::mem::replace(owner, new)) else { return };
     if let Some(Some(items)) = object.acl_mut() {
         rename_in(items, old, new);
     }
@@ -65,22 +65,6 @@ pub(super) fn rename_in(items: &mut Vec<AclItem>, old: Oid, new: Oid) {
         }
     }
     *items = merged;
-}
-
-fn owner_mut(object: &mut Descriptor) -> Option<&mut Oid> {
-    match object {
-        Descriptor::Database(d) => Some(&mut d.owner),
-        Descriptor::Schema(d) => Some(&mut d.owner),
-        Descriptor::Table(d) => Some(&mut d.owner),
-        Descriptor::Sequence(d) => Some(&mut d.owner),
-        Descriptor::View(d) => Some(&mut d.owner),
-        Descriptor::Type(d) => Some(&mut d.owner),
-        Descriptor::Composite(d) => Some(&mut d.owner),
-        Descriptor::Function(d) => Some(&mut d.owner),
-        Descriptor::Collation(d) => Some(&mut d.owner),
-        Descriptor::Extension(d) => Some(&mut d.owner),
-        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
-    }
 }
 
 fn is_owned_by(object: &Descriptor, roles: &[Oid]) -> bool {

@@ -30,7 +30,7 @@ impl Session {
     /// 25P02 in a failed block, but for the statements that leave it.
     pub(super) fn check_allowed(&self, statement: &Statement) -> Result<()> {
         if self.txn.phase != Phase::Failed {
-            return Ok(());
+            return self.check_moment(statement);
         }
         let leaves = matches!(&statement.body, Body::Session(session) if matches!(**session,
             SessionStatement::Commit { .. }

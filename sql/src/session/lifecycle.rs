@@ -296,7 +296,7 @@ impl Session {
         self.txn.start = self.statement_start;
         self.txn.undo = Some(self.settings.layers());
         self.txn.has_queried = false;
-        self.txn.reads_past = false;
+        self.txn.moment = None;
         self.txn.unsealed = None;
     }
 

@@ -1,5 +1,5 @@
 //! Reading the past (AS OF SYSTEM TIME) and another transaction's snapshot (SET TRANSACTION SNAPSHOT): the transaction
-//! gets its snapshot from elsewhere, and the definitions of that moment with it.
+//! gets its snapshot from elsewhere, and the definitions of that moment with it. Rights are those of now.
 //!
 //! The past is entered in two steps, since planning cannot wait: `read_past` gives snapshot and definitions, and before
 //! the first row is read `seal_past` sees to it that nothing commits at or below the moment any more.
@@ -10,7 +10,7 @@ use super::utility::{Outcome, done};
 use crate::catalog::CatalogSnapshot;
 use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
-use crate::parse::{Isolation, Statement, TransactionModes};
+use crate::parse::{Body, Isolation, SessionStatement, Statement, TransactionModes};
 use crate::shared::Phase;
 use crate::types::Datum;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
@@ -35,7 +35,29 @@ impl Session {
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message)
                 .with_hint("Begin the transaction with BEGIN READ ONLY AS OF SYSTEM TIME."));
         }
-        if self.txn.reads_past { Ok(()) } else { self.read_past(moment) }
+        if self.txn.moment.is_none() {
+            self.read_past(moment)?;
+            self.txn.moment = Some(moment.clone());
+        }
+        Ok(())
+    }
+
+    /// Up to the end of its query string, or to Sync, such a transaction takes no statement that means another moment.
+    pub(super) fn check_moment(&self, statement: &Statement) -> Result<()> {
+        if self.txn.moment.is_none()
+            || self.txn.phase != Phase::Implicit
+            || self.txn.moment == statement.as_of
+        {
+            return Ok(());
+        }
+        match &statement.body {
+            Body::Session(session) if !takes_snapshot(session) => Ok(()),
+            _ => {
+                let message = "a query AS OF SYSTEM TIME cannot share its transaction with a statement of another moment";
+                Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message)
+                    .with_hint("Send it by itself, or follow it with COMMIT."))
+            }
+        }
     }
 
     /// BEGIN AS OF SYSTEM TIME.
@@ -68,7 +90,6 @@ impl Session {
             }
             _ => error,
         })?;
-        self.txn.reads_past = true;
         self.txn.unsealed = Some(Unsealed { ts, published });
         Ok(())
     }
@@ -91,12 +112,17 @@ impl Session {
     }
 
     fn catalog_at(&self, ts: Ts) -> Result<Arc<CatalogSnapshot>> {
-        self.node.catalog.as_of(self.info.database, ts).ok_or_else(|| {
+        let then = self.node.catalog.as_of(self.info.database, ts).ok_or_else(|| {
             too_old("AS OF SYSTEM TIME lies before the oldest definitions that are known").with_detail(
                 "They go back to the creation of the database, or to their last change before the server's start \
                  or a failover.",
             )
-        })
+        })?;
+        self.with_rights_of_now(then)
+    }
+
+    fn with_rights_of_now(&self, then: Arc<CatalogSnapshot>) -> Result<Arc<CatalogSnapshot>> {
+        Ok(then.with_rights_of(&*run::catalog(&self.node, self.info.database)?))
     }
 
     fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {
@@ -172,10 +198,18 @@ impl Session {
             return refused(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
         if self.txn.phase == Phase::Block {
-            self.read_at(exported.view.ts(), exported.catalog, modes)?;
+            self.read_at(exported.view.ts(), self.with_rights_of_now(exported.catalog)?, modes)?;
         }
         done("SET")
     }
+}
+
+/// Whether it would read at the transaction's moment, or make that last.
+fn takes_snapshot(statement: &SessionStatement) -> bool {
+    matches!(
+        statement,
+        SessionStatement::Begin { .. } | SessionStatement::Declare { .. } | SessionStatement::Execute { .. }
+    )
 }
 
 fn too_old(message: &str) -> SqlError {

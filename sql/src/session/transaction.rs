@@ -36,8 +36,8 @@ pub struct SessionTxn {
     pub(super) start: i64,
     /// A query ran: isolation and snapshot are fixed.
     pub(super) has_queried: bool,
-    /// AS OF SYSTEM TIME.
-    pub(super) reads_past: bool,
+    /// The AS OF SYSTEM TIME of the query that has begun it.
+    pub(super) moment: Option<String>,
     pub(super) unsealed: Option<Unsealed>,
     /// Ends the session after `transaction_timeout`.
     pub(super) timeout: Option<Watcher>,
@@ -54,7 +54,7 @@ impl Default for SessionTxn {
             deferred: DeferredList::default(),
             start: 0,
             has_queried: false,
-            reads_past: false,
+            moment: None,
             unsealed: None,
             timeout: None,
         }
