@@ -25,15 +25,22 @@ fn is_one_of(word: &str, all: &[&str]) -> bool {
 /// Also as a part of a name: `password_hash`, `saga_start`.
 fn names_secret(text: &str) -> bool {
     let has = |part: &[u8]| text.as_bytes().windows(part.len()).any(|some| some.eq_ignore_ascii_case(part));
-    has(b"password") || has(b"http_post") || words(text).any(|word| word.eq_ignore_ascii_case("saga"))
+    let has_login_in_url = has(b"://") && has(b"@");
+    has(b"password")
+        || has(b"http_post")
+        || has_login_in_url
+        || words(text).any(|word| word.eq_ignore_ascii_case("saga"))
 }
 
 /// The word PASSWORD may be misspelt there, or put together from pieces.
 fn defines_role(text: &str) -> bool {
-    let mut pairs = words(text).zip(words(text).skip(1));
-    pairs.any(|(verb, noun)| {
-        is_one_of(verb, &["create", "alter"]) && is_one_of(noun, &["role", "user", "group"])
-    })
+    let (is_verb, is_noun) =
+        (|word| is_one_of(word, &["create", "alter"]), |word| is_one_of(word, &["role", "user", "group"]));
+    if text.contains("/*") || text.contains("--") {
+        // A comment may stand between the two.
+        return words(text).skip_while(|word| !is_verb(*word)).any(is_noun);
+    }
+    words(text).zip(words(text).skip(1)).any(|(verb, noun)| is_verb(verb) && is_noun(noun))
 }
 
 /// Whether a text, and what an error says about it, may hold a secret.
@@ -124,6 +131,8 @@ mod tests {
             ("ALTER ROLE a PASSWORD 'it's x'", "ALTER ROLE a ***"),
             ("CREATE USER a IDENTIFIED BY \"x\"", "CREATE USER a ***"),
             ("password x", "***"),
+            ("ALTER /* c */ ROLE a PASWORD 'x'", "ALTER ***"),
+            ("SELECT dblink('postgres://u:x@h/d')", "SELECT dblink('***')"),
             ("SELECT saga_start('pay', ROW('x'))", "SELECT saga_start('***', ROW('***'))"),
         ] {
             assert_eq!(shown_text(text), shown);
