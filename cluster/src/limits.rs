@@ -55,6 +55,8 @@ pub const TURN_STALL: Duration = Duration::from_secs(10);
 pub const SILENCE: Duration = Duration::from_secs(1);
 /// A connection that has shown no sign of carrying what is sent for so long is made anew.
 pub const SILENT_LINK: Duration = Duration::from_secs(2);
+/// The same for one that carries clients, whose transactions end with it.
+pub const SILENT_CLIENT_LINK: Duration = Duration::from_secs(8);
 /// A leader gives up when voters that it needs have answered its beats and taken none of its entries for so long: above
 /// `SILENT_LINK`, since a new connection may help.
 pub const STARVED_FOR: Duration = Duration::from_secs(3);

@@ -33,6 +33,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
+use crate::limits::SILENT_CLIENT_LINK;
 use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId};
@@ -144,9 +145,11 @@ impl Net {
         &self.profile.address
     }
 
-    /// A connection for one client to the node that leads, on the caller's runtime.
+    /// A connection for clients to the node that leads, on the caller's runtime.
     pub async fn client_link(&self, leader: NodeId) -> Result<Link, NetError> {
-        self.dial(leader, link::Purpose::Client).await
+        let link = self.dial(leader, link::Purpose::Client).await?;
+        link.give_up_after(SILENT_CLIENT_LINK)?;
+        Ok(link)
     }
 
     /// A connection for statements to a follower, on the caller's runtime.

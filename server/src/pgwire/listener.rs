@@ -10,7 +10,7 @@ use super::moving::leave;
 use super::socket::Socket;
 use super::startup::{self, Opened};
 use super::threads::{NetworkThreads, Seat};
-use super::trunk::{Stream, Trunk, Trunks};
+use super::trunk::{End, Stream, Trunk, Trunks};
 use super::tunnel::{Arrival, Origin, Want, numbers};
 use super::visit::Visitor;
 use crate::role::{Role, Serving};
@@ -118,7 +118,7 @@ impl Listener {
                 }
             };
             let ended = match link.move_here() {
-                Ok(()) => Trunk::default().carry(link, arrive).await,
+                Ok(()) => Trunk::default().carry(End::Leader, link, arrive).await,
                 failed => failed,
             };
             tracing::debug!(?ended, "a link of a relaying node has ended");

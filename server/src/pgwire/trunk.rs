@@ -28,9 +28,17 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// Room that is read into at once.
 const READ_BYTES: usize = 64 << 10;
 const BEAT_EVERY: Duration = Duration::from_secs(1);
-/// After so many beats of silence the link ends, and with it transactions that hold locks. TCP would wait for a dead machine
-/// for a quarter of an hour, and for a stopped process for ever. Counted, not timed: this end may have been stopped itself.
+/// After so many beats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a dead
+/// machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood still.
 const MOST_SILENT_BEATS: u32 = 8;
+
+/// Which node has an end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum End {
+    /// It bears any silence that TCP bears: a statement may hold the leader's thread for long.
+    Relay,
+    Leader,
+}
 
 /// One end of a link.
 #[derive(Clone, Default)]
@@ -47,6 +55,7 @@ impl Trunk {
     /// gets those that the other end opens.
     pub(super) async fn carry(
         self,
+        end: End,
         link: impl AsyncRead + AsyncWrite,
         arrive: impl FnMut(Stream),
     ) -> io::Result<()> {
@@ -61,12 +70,12 @@ impl Trunk {
             biased;
             ended = send => ended,
             ended = self.receive(from, arrive) => ended,
-            () = self.beat() => Err(io::Error::new(io::ErrorKind::TimedOut, "the other node is silent")),
+            () = self.beat(end) => Err(io::Error::new(io::ErrorKind::TimedOut, "the other node is silent")),
         }
     }
 
-    async fn beat(&self) {
-        while self.0.lock().beat() <= MOST_SILENT_BEATS {
+    async fn beat(&self, end: End) {
+        while self.0.lock().beat() <= MOST_SILENT_BEATS || end == End::Relay {
             tokio::time::sleep(BEAT_EVERY).await;
         }
     }

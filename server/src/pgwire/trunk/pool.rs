@@ -1,6 +1,6 @@
 //! The trunks of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
 
-use super::{Stream, Trunk};
+use super::{End, Stream, Trunk};
 use cluster::net::{Link, Net};
 use cluster::{NodeId, Term};
 use parking_lot::Mutex;
@@ -50,7 +50,7 @@ async fn carry_while_used(trunk: Trunk, link: Link) {
     };
     tokio::select! {
         biased;
-        ended = trunk.clone().carry(link, drop) => tracing::debug!(?ended, "a link to the leader has ended"),
+        ended = trunk.clone().carry(End::Relay, link, drop) => tracing::debug!(?ended, "a link to the leader has ended"),
         () = unused => {}
     }
 }

@@ -86,7 +86,7 @@ impl State {
     /// Answers for how many beats the other end has been silent.
     pub(super) fn beat(&mut self) -> u32 {
         self.say(StreamId::default(), Frame::Beat);
-        self.unanswered += 1;
+        self.unanswered = self.unanswered.saturating_add(1);
         self.unanswered
     }
 

@@ -1,6 +1,6 @@
 use super::frame::{Frame, LONGEST};
 use super::state::{MOST_STREAMS, StreamId, WINDOW};
-use super::{Stream, Trunk};
+use super::{End, Stream, Trunk};
 use futures::FutureExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -19,8 +19,9 @@ impl Ends {
     /// The link holds so many bytes at once.
     fn over(room: usize) -> Ends {
         let ((one, other), near, (tell, arrived)) = (duplex(room), Trunk::default(), unbounded_channel());
-        tokio::spawn(near.clone().carry(one, drop));
-        let far_carrier = tokio::spawn(Trunk::default().carry(other, move |stream| drop(tell.send(stream))));
+        tokio::spawn(near.clone().carry(End::Relay, one, drop));
+        let far_carrier =
+            tokio::spawn(Trunk::default().carry(End::Leader, other, move |stream| drop(tell.send(stream))));
         Ends { near, arrived, far_carrier }
     }
 
@@ -135,6 +136,6 @@ async fn more_than_a_window_ends_the_link() {
     Frame::Open.put(StreamId(1), &mut frames);
     (0..=WINDOW / LONGEST).for_each(|_| Frame::Data(&[0; LONGEST]).put(StreamId(1), &mut frames));
     link.write_all(&frames).await.unwrap();
-    let ended = Trunk::default().carry(other, |stream| kept.push(stream)).await;
+    let ended = Trunk::default().carry(End::Leader, other, |stream| kept.push(stream)).await;
     assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);
 }
