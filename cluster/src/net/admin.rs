@@ -105,7 +105,7 @@ impl Net {
             Ok(Some(_)) => "another member answers there".to_owned(),
             Err(error) => error.to_string(),
         };
-        Err(later(format!("the leader cannot reach this node at {address:?} (--advertise-addr): {why}")))
+        Err(later(Refusal::Unreachable { address: address.to_owned(), why }))
     }
 
     async fn announce(
@@ -115,6 +115,12 @@ impl Net {
         profile: Profile,
         start: Start,
     ) -> Result<Reply, Refusal> {
+        // Connections to its old address may stand, and would hide a wrong one until the next failover.
+        if leader.members().get(node).is_some_and(|known| known.profile.address != profile.address)
+            && let Err(error) = self.dial_at(&profile.address, Some(node), Purpose::Request).await
+        {
+            return Err(Refusal::Unreachable { address: profile.address, why: error.to_string() });
+        }
         let _only_one = self.changing.lock().await;
         self.check_knows(leader.members(), &profile)?;
         self.check_member(node, start)?;

@@ -86,6 +86,9 @@ pub enum Refusal {
     #[error("the cluster's data has {lacks}, which PhantomDB {version} does not know")]
     TooOld { lacks: String, version: String },
     /// May pass.
+    #[error("the leader cannot reach this node at {address:?} (--advertise-addr): {why}")]
+    Unreachable { address: String, why: String },
+    /// May pass.
     #[error("{0}")]
     Later(String),
     #[error("{0}")]

@@ -15,6 +15,8 @@ const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.
 const SEARCH_EVERY: u32 = 20;
 const CLOCKS_EVERY: u32 = 600;
+/// A member that the leader cannot reach at its new address for so long ends: names take their time to resolve.
+const UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 
 pub(super) async fn tick(net: Arc<Net>) {
     while net.node().map(|node| node.liveness().tick()).is_ok() {
@@ -23,7 +25,7 @@ pub(super) async fn tick(net: Arc<Net>) {
 }
 
 pub(super) async fn run(net: Arc<Net>) {
-    let mut is_announced = false;
+    let (mut is_announced, mut unreachable_since) = (false, None);
     tokio::spawn(check_hints(net.clone()));
     for round in (0..CLOCKS_EVERY).cycle() {
         let Ok(node) = net.node() else { return };
@@ -32,8 +34,13 @@ pub(super) async fn run(net: Arc<Net>) {
             search(&net, &node);
         }
         if !is_announced && !is_vacant {
-            is_announced =
-                announce(&net).await.inspect_err(|error| tracing::debug!(%error, "not announced")).is_ok();
+            match announce(&net).await {
+                Ok(()) => is_announced = true,
+                Err(NetError::Refused(refusal @ Refusal::Unreachable { .. })) => {
+                    bear_unreachable(&net, refusal, &mut unreachable_since);
+                }
+                Err(error) => tracing::debug!(%error, "not announced"),
+            }
         }
         if let Some(leader) = node.leader()
             && let Err(error) = net.remove_decommissioned(&leader).await
@@ -42,6 +49,9 @@ pub(super) async fn run(net: Arc<Net>) {
         }
         if round == SEARCH_EVERY {
             check_clocks(&node);
+            if is_vacant && !is_announced {
+                tokio::spawn(check_own_address(net.clone()));
+            }
         }
         drop(node);
         tokio::time::sleep(ROUND).await;
@@ -56,6 +66,16 @@ async fn announce(net: &Arc<Net>) -> Result<(), NetError> {
     Ok(tokio::task::spawn_blocking(move || own.identity.announced())
         .await
         .map_err(std::io::Error::other)??)
+}
+
+fn bear_unreachable(net: &Net, refusal: Refusal, since: &mut Option<Duration>) {
+    let since = *since.get_or_insert_with(|| {
+        tracing::warn!("{refusal}");
+        net.env.mono()
+    });
+    if since + UNREACHABLE_FOR <= net.env.mono() {
+        net.expelled.send_replace(Some(refusal));
+    }
 }
 
 /// A hello tells the others where this node is now, and their answer tells it whether it is still one of them.
@@ -76,6 +96,16 @@ async fn check_hints(net: Arc<Net>) {
         {
             tracing::warn!("this node stays in its cluster, and does not join {address}: {refusal}");
         }
+    }
+}
+
+/// A node that nobody can reach hears no leader who could tell it so.
+async fn check_own_address(net: Arc<Net>) {
+    let address = net.address();
+    if let Err(error) = net.dial_at(address, Some(net.identity.id()), Purpose::Request).await {
+        tracing::warn!(
+            "this node hears no leader, and cannot reach itself at {address:?} (--advertise-addr): {error}"
+        );
     }
 }
 

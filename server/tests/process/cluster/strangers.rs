@@ -134,3 +134,20 @@ async fn a_node_ends_rather_than_lose_commits_that_a_restored_one_has_forgotten(
     let refused = refusal(&nodes.dir(leader), &nodes.words());
     assert!(refused.contains("has commits that its cluster has lost"), "{refused}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_comes_back_with_an_address_where_it_is_not_says_so() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, a, _] = nodes.parts().await;
+    nodes.kill(a);
+    let wrong = nodes.running[&leader].http.to_string();
+    let words = nodes.words();
+    let words: Vec<_> = words.iter().map(String::as_str).chain(["--advertise-addr", &wrong]).collect();
+    let mistyped = Server::start(&nodes.dir(a), &words);
+    let line = format!("at {wrong:?} (--advertise-addr)");
+    comes("the warning", async || mistyped.log().contains(&line).then_some(())).await;
+    assert_eq!(
+        nodes.value(leader, &format!("SELECT count(*) FROM pg_nodes WHERE address = '{wrong}'")).await,
+        "0"
+    );
+}
