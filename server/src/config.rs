@@ -106,6 +106,9 @@ pub struct Options {
     /// PEM file of the certificate's private key
     #[arg(long, env = "PHANTOMDB_TLS_KEY", value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
+    /// File of rules for who may connect, in the form of pg_hba.conf [default: everybody with a password, from other machines by TLS]
+    #[arg(long, env = "PHANTOMDB_HBA_FILE", value_name = "FILE")]
+    pub hba_file: Option<PathBuf>,
     /// Format of the log: human or json [default: human]
     #[arg(long, env = "PHANTOMDB_LOG_FORMAT", value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
@@ -122,7 +125,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 26] = [
+const KEYS: [&str; 27] = [
     "data-dir",
     "sql-addr",
     "http-addr",
@@ -146,6 +149,7 @@ const KEYS: [&str; 26] = [
     "insecure-anywhere",
     "tls-cert",
     "tls-key",
+    "hba-file",
     "log-format",
     "log",
     "set",
@@ -189,6 +193,8 @@ pub struct Config {
     pub first_password: Option<Password>,
     /// Certificate chain and key given by the user.
     pub tls_files: Option<(PathBuf, PathBuf)>,
+    /// The rules of who may come in.
+    pub hba_file: Option<PathBuf>,
     pub log_format: LogFormat,
     pub log: String,
     /// Names and values of settings that the sessions of clients begin with.
@@ -245,6 +251,7 @@ impl Options {
             insecure_anywhere: self.insecure_anywhere.or(file.insecure_anywhere),
             tls_cert: self.tls_cert.or(file.tls_cert),
             tls_key: self.tls_key.or(file.tls_key),
+            hba_file: self.hba_file.or(file.hba_file),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
             set: [file.set, self.set].concat(),
@@ -266,6 +273,9 @@ impl Options {
             return wrong(format!(
                 "insecure mode listens on loopback addresses only, but {name} is {addr} (insecure-anywhere lifts this)"
             ));
+        }
+        if insecure && self.hba_file.is_some() {
+            return wrong("insecure and hba-file exclude each other: write a rule with the method trust");
         }
         let tls_files = match (self.tls_cert, self.tls_key) {
             (Some(cert), Some(key)) => Some((cert, key)),
@@ -298,6 +308,7 @@ impl Options {
             authentication: if insecure { Authentication::Trust } else { Authentication::Password },
             first_password,
             tls_files,
+            hba_file: self.hba_file,
             log_format: self.log_format.unwrap_or_default(),
             log: self.log.unwrap_or_else(|| "info".to_owned()),
             defaults: defaults::checked(&self.set)?,

@@ -1,5 +1,6 @@
 //! The outside of PhantomDB: the PostgreSQL wire protocol, HTTP, the command line, configuration.
 //!
+//! - `access`: the rules of who may come in.
 //! - `caller`: what steps of sagas say to other systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
@@ -13,6 +14,7 @@
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
 //! - `start`: everything together, the status block, the drain at the end. `reload`: the configuration changes meanwhile.
 
+mod access;
 mod caller;
 pub mod cli;
 pub mod config;

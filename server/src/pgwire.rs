@@ -2,7 +2,8 @@
 //! `threads` of the network.
 //!
 //! The way of a connection: `listener` accepts if there is a place (`cluster::net::Gate`), `startup` negotiates TLS and reads the
-//! startup packet, `login` has `auth` ask for the password (`scram`), `connection` runs the session loop with the messages of the
+//! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`),
+//! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
 //! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
@@ -19,6 +20,7 @@
 //! - `scram`: the crate asks for the password's verifier through its own traits, which know nothing of roles
 //!   that must look as if they existed.
 
+mod admit;
 mod again;
 mod auth;
 mod call;

@@ -1,13 +1,14 @@
 //! The configuration while the server runs: SIGHUP and `pg_reload_conf()` read it again.
 //!
-//! `log`, `set`, `authentication-timeout`, `tls-cert`, `tls-key` and the certificate's files take effect for what comes after;
+//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and the files that they name take effect for what comes after;
 //! everything else needs a new start. A configuration with a fault changes nothing.
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::pgwire::Welcome;
 use crate::start::Server;
-use crate::{telemetry, tls};
-use sql::shared::hub::Configured;
+use crate::{access, telemetry, tls};
+use sql::shared::{Configured, RulesReader};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 impl Server {
@@ -21,11 +22,15 @@ impl Server {
 
     fn try_reload(&mut self, options: Options) -> Result<(), ConfigError> {
         let read = options.load()?;
+        if read.hba_file.is_some() && self.config.authentication == Authentication::Trust {
+            return Err(ConfigError("hba-file needs a new start, without insecure".to_owned()));
+        }
         let next = Config {
             log: read.log.clone(),
             defaults: read.defaults.clone(),
             authentication_timeout: read.authentication_timeout,
             tls_files: read.tls_files.clone(),
+            hba_file: read.hba_file.clone(),
             ..self.config.clone()
         };
         let welcome = welcome(&next)?;
@@ -48,18 +53,32 @@ pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
     };
     Ok(Welcome {
         tls,
+        rules: rules(config)?,
         authentication_timeout: config.authentication_timeout,
         defaults: config.defaults.clone(),
     })
 }
 
+pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {
+    let load = |file: &Path| access::load(file, None).map_err(ConfigError);
+    config.hba_file.as_deref().map(load).transpose()
+}
+
 /// What sessions show of it.
 pub(crate) fn shown(config: &Config) -> Configured {
-    vec![
+    let settings = vec![
         ("max_connections", config.max_connections.to_string()),
         ("superuser_reserved_connections", config.reserved_connections.to_string()),
         ("authentication_timeout", format!("{}s", config.authentication_timeout.as_secs())),
-    ]
+        ("hba_file", shown_path(config.hba_file.as_deref())),
+    ];
+    let reader = |file: PathBuf| -> RulesReader { Arc::new(move || access::rows(&file, None)) };
+    Configured { settings, read_rules: config.hba_file.clone().map(reader) }
+}
+
+fn shown_path(path: Option<&Path>) -> String {
+    let whole = |path| std::path::absolute(path).unwrap_or_else(|_| PathBuf::from(path));
+    path.map(|path| whole(path).display().to_string()).unwrap_or_default()
 }
 
 /// Keys whose values differ and cannot change while the server runs.

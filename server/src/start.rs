@@ -58,7 +58,8 @@ impl Server {
     pub async fn start(read: &Config) -> Result<Server, StartError> {
         telemetry::init(read).map_err(failed)?;
         let threads = Arc::new(NetworkThreads::start().map_err(failed)?);
-        // Ports first: a busy one must not cost a replay.
+        // Rules and ports first: a wrong line or a busy port must not cost a replay.
+        reload::rules(read).map_err(failed)?;
         let sql = bind(&threads, "SQL", read.sql_addr).await?;
         let web = bind(&threads, "HTTP", read.http_addr).await?;
         let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;

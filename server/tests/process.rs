@@ -2,6 +2,7 @@
 //!
 //! `PHANTOM_BIN` names another binary, to see these tests fail with it.
 
+mod access;
 mod busy;
 mod cancel;
 mod clients;

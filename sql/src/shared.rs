@@ -3,10 +3,11 @@
 //! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
-//! - `cluster`: the other nodes.
+//! - `cluster`: the other nodes. `configured`: this one's configuration.
 
 pub mod activity;
 mod cluster;
+mod configured;
 pub(crate) mod counter;
 mod exports;
 pub mod hub;
@@ -18,6 +19,7 @@ mod xids;
 
 pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
 pub use activity::Phase;
+pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
 pub use hub::{SessionHandle, Sessions};
 pub use jobs::Jobs;

@@ -187,7 +187,7 @@ async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_
     let here = sessions();
     here.begin_pids_at(admin.0.handle().pid + 1);
     let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.image().unwrap());
-    let there = Sessions::new(Places { all: 3, reserved: 2 }, vec![]);
+    let there = Sessions::new(Places { all: 3, reserved: 2 }, Default::default());
     let resume = |image| Session::resume(node.clone(), &there, CLIENT, image);
     let superuser = admin.0.image().unwrap();
     let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];

@@ -42,7 +42,7 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
 }
 
 pub(crate) fn sessions() -> Arc<Sessions> {
-    Sessions::new(Places { all: 100, reserved: 0 }, vec![])
+    Sessions::new(Places { all: 100, reserved: 0 }, Default::default())
 }
 
 /// Waits for what happens by itself.

@@ -1,4 +1,4 @@
-//! Who is there: trust or SCRAM-SHA-256, against the role's stored verifier.
+//! The password: SCRAM-SHA-256 against the role's stored verifier. And how a client is refused.
 
 use super::encode;
 use super::input::Input;
@@ -8,10 +8,8 @@ use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
 use super::startup::Startup;
 use super::visit::Visitor;
-use crate::config::Authentication;
 use pgwire::messages::startup::Authentication as Request;
-use sql::node::SqlNode;
-use sql::session::run::{self, Login};
+use sql::session::run::Login;
 use sql::settings::ErrorLevel;
 use sql::{Oid, SqlError, SqlState};
 use std::io;
@@ -25,32 +23,33 @@ pub(super) struct Refusal {
     pub(super) error: SqlError,
     /// For the log alone: a stranger must not learn which roles there are.
     pub(super) reason: Option<&'static str>,
+    /// For the log too: the line of the rule that it has failed.
+    pub(super) rule: Option<i32>,
+}
+
+impl Refusal {
+    pub(super) fn because(error: SqlError, reason: &'static str) -> Refusal {
+        Refusal { error, reason: Some(reason), rule: None }
+    }
 }
 
 impl From<SqlError> for Refusal {
     fn from(error: SqlError) -> Refusal {
-        Refusal { error, reason: None }
+        Refusal { error, reason: None, rule: None }
     }
 }
 
-/// The role and database of an authenticated client, or why not.
-pub(super) async fn authenticate(
+/// Asks the client for the password of its role.
+pub(super) async fn password(
     visitor: &mut Visitor,
     shared: &Shared,
-    node: &SqlNode,
     startup: &Startup,
-) -> io::Result<Result<Login, Refusal>> {
-    let login = match run::login(node, &startup.database, &startup.user) {
-        Ok(login) => login,
-        Err(error) => return Ok(Err(error.into())),
-    };
-    if shared.role.config.authentication == Authentication::Password
-        && let Err(error) = scram(visitor, shared, startup, login.verifier()).await?
-    {
-        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(&login));
-        return Ok(Err(Refusal { error, reason }));
-    }
-    Ok(login.checked(&startup.database, &startup.user).map_err(Refusal::from))
+    login: &Login,
+) -> io::Result<Result<(), Refusal>> {
+    Ok(scram(visitor, shared, startup, login.verifier()).await?.map_err(|error| {
+        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
+        Refusal { error, reason, rule: None }
+    }))
 }
 
 fn why_not(login: &Login) -> &'static str {
@@ -61,7 +60,7 @@ fn why_not(login: &Login) -> &'static str {
     }
 }
 
-fn refused(user: &str) -> SqlError {
+pub(super) fn wrong_password(user: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_PASSWORD, format!("password authentication failed for user \"{user}\""))
 }
 
@@ -115,7 +114,7 @@ async fn scram(
 fn error(failure: Failure, user: &str) -> SqlError {
     match failure {
         Failure::Malformed(message) => malformed(message),
-        Failure::WrongPassword => refused(user),
+        Failure::WrongPassword => wrong_password(user),
     }
 }
 

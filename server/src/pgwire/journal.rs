@@ -1,5 +1,6 @@
 //! The log's lines about who came and went, and about every error that a client is told.
 
+use super::auth::Refusal;
 use super::tunnel::{Arrival, Want};
 use crate::telemetry::errors;
 use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
@@ -41,12 +42,12 @@ pub(super) fn stranger(arrival: &Arrival) -> Who {
     }
 }
 
-/// A client is not let in, or is sent away because its node or the leader goes. `reason` is what it is not told.
-pub(super) fn refused(who: &Who, error: &SqlError, reason: Option<&str>) -> Trace {
+/// A client is not let in, or is sent away because its node or the leader goes.
+pub(super) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> Trace {
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
-    session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason, "{what}");
+    session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason = *reason, rule = *rule, "{what}");
     trace
 }
 

@@ -13,6 +13,7 @@ use super::threads::{NetworkThreads, Seat};
 use super::trunk::{End, Stream, Trunk, Trunks};
 use super::tunnel::{Arrival, Origin, Want, numbers};
 use super::visit::Visitor;
+use crate::access::{self, Rule};
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
@@ -48,6 +49,8 @@ pub(crate) struct Shared {
 /// How clients are received. New connections take what is newest.
 pub(crate) struct Welcome {
     pub(crate) tls: Option<Tls>,
+    /// `None`: there is no file of them.
+    pub(crate) rules: Option<Vec<Rule>>,
     /// Time for everything before the first ReadyForQuery.
     pub(crate) authentication_timeout: Duration,
     /// Settings that sessions begin with.
@@ -148,7 +151,16 @@ impl Listener {
             startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor)).await?;
         let certificate_hash =
             welcome.tls.as_ref().filter(|_| socket.is_tls()).and_then(|tls| tls.certificate_hash.clone());
-        let origin = Origin { peer, own, is_tls: socket.is_tls(), certificate_hash, keepalive };
+        let mut origin = Origin {
+            peer,
+            own,
+            is_tls: socket.is_tls(),
+            certificate_hash,
+            keepalive,
+            client_name: None,
+            system_user: None,
+            rules: None,
+        };
         let want = match opened {
             Opened::Closed => return Ok(None),
             Opened::Refused(error) => Err(error),
@@ -160,14 +172,19 @@ impl Listener {
                 Ok(Want::Cancel(key))
             }
             Opened::Session(_) if role.is_draining() => Err(drains()),
-            Opened::Session(startup) => Ok(Want::Start(startup)),
+            Opened::Session(startup) => {
+                // The newest: a connection that was opened before a reload must not keep the rules of that time.
+                let (welcome, asker) = (self.shared.welcome.read().clone(), origin.asker(&startup));
+                origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, asker));
+                Ok(Want::Start(startup))
+            }
         };
         let (mut socket, mut out) = (socket, Vec::with_capacity(1024));
         let visitor = match want {
             Ok(want) => Visitor::new(socket, input, out, Arrival::new(origin, want)),
             Err(error) => {
                 let who = sql::log::Who { client: Some(peer), ..Default::default() };
-                let trace = super::journal::refused(&who, &error, None);
+                let trace = super::journal::refused(&who, &error.clone().into());
                 return super::auth::refuse(&mut socket, &mut out, &error, trace).await.map(|()| None);
             }
         };

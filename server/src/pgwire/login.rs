@@ -7,8 +7,8 @@ use super::listener::Shared;
 use super::startup::Startup;
 use super::tunnel::{Origin, Want, keepalive};
 use super::visit::{LAST_WORD, Visitor};
-use super::{auth, encode, journal};
-use crate::config;
+use super::{admit, auth, encode, journal};
+use crate::access::Method;
 use crate::role::Leading;
 use cluster::net::Pass;
 use pgwire::messages::startup::Authentication;
@@ -43,17 +43,21 @@ async fn begin(
             leading.sessions.cancel(key.pid, &key.secret);
             return Ok(None);
         }
-        Want::Resume(image) => resume(leading, &origin, image).map_err(Refusal::from),
+        Want::Resume(image) => {
+            resume(leading, &origin, image).map(|session| (session, None)).map_err(Refusal::from)
+        }
         Want::Start(startup) => {
             let login = log_in(&mut visitor, shared, leading, startup).await?;
-            login.and_then(|login| Ok(start(shared, leading, &origin, startup, &login)?))
+            login.and_then(|(login, method)| {
+                Ok((start(shared, leading, &origin, startup, &login)?, Some(method)))
+            })
         }
     };
-    let session = match session {
-        Ok(session) => session,
-        Err(Refusal { error, reason }) => {
-            let trace = journal::refused(&journal::stranger(&visitor.arrival), &error, reason);
-            let told = auth::refuse(&mut visitor.socket, &mut visitor.out, &error, trace);
+    let (session, method) = match session {
+        Ok(begun) => begun,
+        Err(refusal) => {
+            let trace = journal::refused(&journal::stranger(&visitor.arrival), &refusal);
+            let told = auth::refuse(&mut visitor.socket, &mut visitor.out, &refusal.error, trace);
             return tokio::time::timeout(LAST_WORD, told).await?.map(|()| None);
         }
     };
@@ -62,14 +66,10 @@ async fn begin(
         session.handle().set_encrypted();
     }
     let mut connection = Connection::new(visitor, session, leading.clone());
-    if let Want::Start(_) = want {
+    if let Some(method) = method {
         encode::authentication(&mut connection.out, &Authentication::Ok);
         connection.greet().await?;
-        let method = match shared.role.config.authentication {
-            config::Authentication::Password => "scram-sha-256",
-            config::Authentication::Trust => "trust",
-        };
-        journal::logged_in(&connection.session, method, origin.is_tls);
+        journal::logged_in(&connection.session, method.name(), origin.is_tls);
     } else {
         connection.go_on().await?;
     }
@@ -81,14 +81,11 @@ async fn log_in(
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
-) -> io::Result<Result<Login, Refusal>> {
+) -> io::Result<Result<(Login, Method), Refusal>> {
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut visitor.out, unknown);
     }
-    match needs_tls(&visitor.arrival.origin, shared) {
-        Some(error) => Ok(Err(error.into())),
-        None => auth::authenticate(visitor, shared, &leading.sql, startup).await,
-    }
+    admit::admit(visitor, shared, &leading.sql, startup).await
 }
 
 fn start(
@@ -129,18 +126,5 @@ fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, Sq
     session.map_err(|error| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
             .with_detail(format!("The session cannot go on there: {error}."))
-    })
-}
-
-/// Passwords and data leave the machine only encrypted.
-fn needs_tls(origin: &Origin, shared: &Shared) -> Option<SqlError> {
-    let must = shared.role.config.authentication == config::Authentication::Password
-        && !origin.peer.ip().is_loopback();
-    (must && !origin.is_tls).then(|| {
-        SqlError::new(
-            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
-            format!("connections from {} must use TLS", origin.peer.ip()),
-        )
-        .with_hint("Connect with sslmode=require or stronger.")
     })
 }

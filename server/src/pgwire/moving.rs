@@ -93,7 +93,7 @@ pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = super::journal::refused(&sql::log::Who::of(session), &lead_lost(), None);
+    let trace = super::journal::refused(&sql::log::Who::of(session), &lead_lost().into());
     tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost(), trace)).await??;
     socket.shutdown().await
 }

@@ -13,6 +13,7 @@
 use super::cancel::CancelKey;
 use super::encode::message;
 use super::startup::Startup;
+use crate::access::{Asker, Rule, Way};
 use serde::{Deserialize, Serialize};
 use sql::session::SessionImage;
 use sql::settings::Keepalive;
@@ -37,6 +38,22 @@ pub(super) struct Origin {
     pub(super) certificate_hash: Option<Vec<u8>>,
     /// As the socket has it: see `numbers`.
     pub(super) keepalive: [i32; 4],
+    /// The common name in the client's certificate, if it has shown a valid one; empty if that has none.
+    pub(super) client_name: Option<String>,
+    /// Whose process is at the other end of the Unix socket, if a rule asks for that.
+    pub(super) system_user: Option<String>,
+    /// Those of that node's rules that may be the client's; `None`: the node has no file of rules.
+    pub(super) rules: Option<Vec<Rule>>,
+}
+
+impl Origin {
+    pub(super) fn way(&self) -> Way {
+        if self.is_tls { Way::Tls(self.peer.ip()) } else { Way::Plain(self.peer.ip()) }
+    }
+
+    pub(super) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {
+        Asker { way: self.way(), database: &startup.database, role: &startup.user }
+    }
 }
 
 /// What a client comes for.

@@ -171,7 +171,7 @@ impl Visitor {
     }
 
     pub(super) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
-        let trace = journal::refused(&journal::stranger(&self.arrival), error, None);
+        let trace = journal::refused(&journal::stranger(&self.arrival), &error.clone().into());
         tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error, trace)).await?
     }
 

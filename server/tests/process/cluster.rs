@@ -1,5 +1,6 @@
 //! Several nodes as processes: what their clients and their operator see. The protocols themselves are the simulator's.
 
+mod access;
 mod data;
 mod log;
 mod members;

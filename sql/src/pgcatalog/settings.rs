@@ -1,12 +1,14 @@
-//! `pg_settings`: what the session's settings are, with PostgreSQL's descriptions.
+//! `pg_settings`: what the session's settings are, with PostgreSQL's descriptions; and the other views of the configuration.
 
 use super::CatalogCx;
 use crate::Result;
+use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::definition::File;
-use crate::catalog::builtin::value::{flag, name, optional, texts};
+use crate::catalog::builtin::value::{flag, name, named, optional, texts};
 use crate::privilege::tell::may_examine;
 use crate::settings::find;
+use crate::shared::RuleRow;
 use crate::types::datetime::MICROS_PER_SECOND;
 use crate::types::datetime::abbreviation::{self, Meaning};
 use crate::types::{Datum, Interval};
@@ -111,6 +113,28 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]);
     }
     Ok(rows)
+}
+
+/// `pg_hba_file_rules`: the file as it is now, so that a change can be looked at before a reload.
+pub(super) fn access_rules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let Some(read) = cx.session.sessions.configured().read_rules else { return Ok(vec![]) };
+    let row = |RuleRow { line, rule }| {
+        let mut known = vec![("line_number", Datum::Int4(line))];
+        match rule {
+            Ok(rule) => known.extend([
+                ("type", name(rule.kind)),
+                ("database", texts(rule.databases)),
+                ("user_name", texts(rule.roles)),
+                ("address", optional(rule.address)),
+                ("netmask", optional(rule.netmask)),
+                ("auth_method", name(rule.method)),
+                ("options", rule.option.map_or(Datum::Null, |option| texts([option]))),
+            ]),
+            Err(error) => known.push(("error", name(error))),
+        }
+        named(view, &known)
+    };
+    Ok(read()?.into_iter().map(row).collect())
 }
 
 /// `pg_timezone_names`: the zones of the time zone database, as they are now.

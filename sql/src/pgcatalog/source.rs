@@ -61,7 +61,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_foreign_server", Source::Empty),
     ("pg_foreign_table", Source::Empty),
     ("pg_group", Source::Computed(role::groups)),
-    ("pg_hba_file_rules", Source::Empty),
+    ("pg_hba_file_rules", Source::Shared(settings::access_rules)),
     ("pg_ident_file_mappings", Source::Empty),
     ("pg_index", Source::Keyed(index::rows, 1)),
     ("pg_indexes", Source::Computed(views::indexes)),

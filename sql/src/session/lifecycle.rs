@@ -80,7 +80,7 @@ impl Session {
             ("session_authorization", &*start.role_name),
             ("is_superuser", if start.superuser { "on" } else { "off" }),
         ];
-        let configured = start.entry.sessions.configured();
+        let configured = start.entry.sessions.configured().settings;
         let configured = configured.iter().map(|(name, value)| (*name, value.as_str()));
         for (name, value) in server.into_iter().chain(configured) {
             settings.set_base(name, value, Source::Server).expect("the server's own settings are valid");

@@ -12,6 +12,7 @@ use crate::node::SqlNode;
 use crate::parse::{Isolation, Statement};
 use crate::plan::{self, Plan, PlanContext};
 use crate::privilege::Object;
+use crate::privilege::member::{DATABASE_OWNER, Through, roles_of};
 use crate::types::{self, Datum, TypeRef, now};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -118,6 +119,8 @@ pub struct Login {
     pub role: Oid,
     pub database: Oid,
     pub superuser: bool,
+    /// The names of the role and of those that it is a member of, directly or not. Being a superuser adds none.
+    pub groups: Vec<String>,
     /// What ALTER DATABASE and ALTER ROLE have said; the last one of a name wins.
     pub settings: Vec<(String, String)>,
     valid_until: Option<i64>,
@@ -177,7 +180,9 @@ pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
     let in_place = place.into_iter().flat_map(|database| &database.role_settings);
     let own = in_place.filter(|own| own.role == role).flat_map(|own| &own.settings);
     let settings = everybody.chain(place.into_iter().flat_map(|database| &database.settings));
+    let groups = roles_of(&catalog, role, Through::Any).into_iter().filter(|group| *group != DATABASE_OWNER);
     Ok(Login {
+        groups: groups.filter_map(|group| Some(catalog.role_by_oid(group)?.name.clone())).collect(),
         role,
         database: found.unwrap_or(Oid::NONE),
         superuser: known.is_some_and(|role| role.superuser),

@@ -3,6 +3,7 @@
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
 use super::activity::{Activity, State};
+use super::configured::Configured;
 use super::notification::Notification;
 use crate::cancel::{CancelReason, CancelToken};
 use crate::types::now;
@@ -224,9 +225,6 @@ pub enum Rank {
     Superuser,
     Other,
 }
-
-/// Settings that the node's configuration decides, as sessions show them.
-pub type Configured = Vec<(&'static str, String)>;
 
 /// All sessions of a node.
 #[derive(Default)]

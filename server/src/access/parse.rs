@@ -1,0 +1,142 @@
+//! The fields of a line as a rule. Errors are worded as PostgreSQL 15's; what it knows and this server does not is one too.
+
+use super::fields::{Field, Word};
+use super::rule::{ClientCert, Kind, Meaning, Method, Name, Network, Rule};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::vec::IntoIter;
+
+const OTHER_METHODS: [&str; 8] = ["password", "ident", "gss", "sspi", "pam", "bsd", "ldap", "radius"];
+
+pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
+    if let Some(file) = fields.iter().flatten().find(|word| !word.is_quoted && word.text.starts_with('@')) {
+        return Err(format!("names from a file are not supported: \"{}\"", file.text));
+    }
+    let mut fields = fields.into_iter();
+    let kind = kind(&single(next(&mut fields, "connection type")?, "connection type")?)?;
+    let databases = names(next(&mut fields, "database specification")?, database)?;
+    let roles = names(next(&mut fields, "role specification")?, role)?;
+    let network = if kind == Kind::Local { None } else { network(&mut fields)? };
+    let method = method(&single(next(&mut fields, "authentication method")?, "authentication type")?, kind)?;
+    let mut client_cert = (method == Method::Cert).then_some(ClientCert::VerifyFull);
+    for word in fields.flatten() {
+        client_cert = Some(option(&word.text, kind, method)?);
+    }
+    Ok(Rule { line, kind, databases, roles, network, method, client_cert })
+}
+
+fn next(fields: &mut IntoIter<Field>, what: &str) -> Result<Field, String> {
+    fields.next().ok_or_else(|| format!("end-of-line before {what}"))
+}
+
+fn single(field: Field, what: &str) -> Result<String, String> {
+    let [word] = <[Word; 1]>::try_from(field).map_err(|_| format!("multiple values specified for {what}"))?;
+    Ok(word.text)
+}
+
+fn kind(text: &str) -> Result<Kind, String> {
+    Kind::ALL.into_iter().find(|kind| kind.name() == text).ok_or_else(|| match text {
+        "hostgssenc" | "hostnogssenc" => format!("connection type \"{text}\" is not supported"),
+        _ => format!("invalid connection type \"{text}\""),
+    })
+}
+
+fn names(field: Field, meaning: fn(&str) -> Meaning) -> Result<Vec<Name>, String> {
+    let name = |Word { text, is_quoted }| {
+        // As of PostgreSQL 16. Taken for a name, it would make a rule that rejects nobody.
+        if text.starts_with('/') {
+            return Err(format!("regular expressions are not supported: \"{text}\""));
+        }
+        Ok(Name { means: if is_quoted { Meaning::Itself } else { meaning(&text) }, text })
+    };
+    field.into_iter().map(name).collect()
+}
+
+fn database(text: &str) -> Meaning {
+    match text {
+        "all" => Meaning::All,
+        "sameuser" => Meaning::SameUser,
+        "samerole" | "samegroup" => Meaning::SameRole,
+        "replication" => Meaning::Replication,
+        _ => Meaning::Itself,
+    }
+}
+
+fn role(text: &str) -> Meaning {
+    match text {
+        "all" => Meaning::All,
+        _ if text.starts_with('+') => Meaning::Members,
+        _ => Meaning::Itself,
+    }
+}
+
+/// `None`: all.
+fn network(fields: &mut IntoIter<Field>) -> Result<Option<Network>, String> {
+    let field = next(fields, "IP address specification")?;
+    let is_keyword = field.iter().all(|word| !word.is_quoted);
+    let text = single(field, "host address")?;
+    if is_keyword && text == "all" {
+        return Ok(None);
+    }
+    let (address, bits) =
+        text.split_once('/').map_or((&*text, None), |(address, bits)| (address, Some(bits)));
+    let address: IpAddr = address.parse().map_err(|_| {
+        format!("invalid IP address \"{address}\": host names, samehost and samenet are not supported")
+    })?;
+    let mask = match bits {
+        Some(bits) => {
+            mask_of(address, bits).ok_or_else(|| format!("invalid CIDR mask in address \"{text}\""))?
+        }
+        None => {
+            let mask = single(next(fields, "netmask specification")?, "netmask")?;
+            mask.parse().map_err(|_| format!("invalid IP mask \"{mask}\""))?
+        }
+    };
+    if address.is_ipv4() != mask.is_ipv4() {
+        return Err("IP address and mask do not match".to_owned());
+    }
+    Ok(Some(Network { address, mask }))
+}
+
+fn mask_of(address: IpAddr, bits: &str) -> Option<IpAddr> {
+    let bits: u32 = bits.parse().ok()?;
+    Some(match address {
+        IpAddr::V4(_) => Ipv4Addr::from_bits(u32::MAX.unbounded_shl(u32::BITS.checked_sub(bits)?)).into(),
+        IpAddr::V6(_) => Ipv6Addr::from_bits(u128::MAX.unbounded_shl(u128::BITS.checked_sub(bits)?)).into(),
+    })
+}
+
+fn method(text: &str, kind: Kind) -> Result<Method, String> {
+    match Method::ALL.into_iter().find(|method| method.name() == text) {
+        Some(Method::Peer) if kind != Kind::Local => {
+            Err("peer authentication is only supported on local sockets".to_owned())
+        }
+        Some(Method::Cert) if kind != Kind::HostSsl => {
+            Err("cert authentication is only supported on hostssl connections".to_owned())
+        }
+        Some(method) => Ok(method),
+        None if text == "ident" && kind == Kind::Local => Ok(Method::Peer),
+        None if OTHER_METHODS.contains(&text) => {
+            Err(format!("invalid authentication method \"{text}\": not supported by this build"))
+        }
+        None => Err(format!("invalid authentication method \"{text}\"")),
+    }
+}
+
+fn option(text: &str, kind: Kind, method: Method) -> Result<ClientCert, String> {
+    match text.split_once('=') {
+        None => Err(format!("authentication option not in name=value format: {text}")),
+        Some(("clientcert", _)) if kind != Kind::HostSsl => {
+            Err("clientcert can only be configured for \"hostssl\" rows".to_owned())
+        }
+        Some(("clientcert", "verify-full")) => Ok(ClientCert::VerifyFull),
+        Some(("clientcert", "verify-ca")) if method == Method::Cert => {
+            Err("clientcert can only be set to \"verify-full\" when using \"cert\" authentication".to_owned())
+        }
+        Some(("clientcert", "verify-ca")) => Ok(ClientCert::VerifyCa),
+        Some(("clientcert", value)) => Err(format!("invalid value for clientcert: \"{value}\"")),
+        Some((name @ ("map" | "clientname"), _)) => {
+            Err(format!("authentication option \"{name}\" is not supported"))
+        }
+        Some((name, _)) => Err(format!("unrecognized authentication option name: \"{name}\"")),
+    }
+}

@@ -1,0 +1,180 @@
+//! A rule, and whom it fits.
+
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Rule {
+    /// Where it begins in its file.
+    pub(crate) line: i32,
+    pub(super) kind: Kind,
+    pub(super) databases: Vec<Name>,
+    pub(super) roles: Vec<Name>,
+    /// `None`: all addresses, or the Unix socket.
+    pub(super) network: Option<Network>,
+    pub(crate) method: Method,
+    pub(crate) client_cert: Option<ClientCert>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Kind {
+    Local,
+    Host,
+    HostSsl,
+    HostNoSsl,
+}
+
+/// An item of a list of databases or of roles.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Name {
+    pub(super) text: String,
+    pub(super) means: Meaning,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Meaning {
+    Itself,
+    All,
+    SameUser,
+    SameRole,
+    /// `+role`.
+    Members,
+    /// Connections for physical replication, which are refused before any rule is asked.
+    Replication,
+}
+
+/// Both are of one family.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Network {
+    pub(super) address: IpAddr,
+    pub(super) mask: IpAddr,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Method {
+    Trust,
+    Reject,
+    Scram,
+    /// The same as `Scram`: no role has an MD5 hash.
+    Md5,
+    Cert,
+    Peer,
+}
+
+/// What a client's certificate has to be, whatever the method.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ClientCert {
+    /// Signed by an authority of `--tls-client-ca`.
+    VerifyCa,
+    /// And its common name is the role's.
+    VerifyFull,
+}
+
+/// How a client has come.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Way {
+    Local,
+    Plain(IpAddr),
+    Tls(IpAddr),
+}
+
+/// A client, by the names that it gives.
+#[derive(Clone, Copy)]
+pub(crate) struct Asker<'a> {
+    pub(crate) way: Way,
+    pub(crate) database: &'a str,
+    pub(crate) role: &'a str,
+}
+
+/// The rules of which the first that fits is the client's, whichever roles it turns out to be a member of.
+pub(crate) fn candidates(rules: &[Rule], asker: Asker<'_>) -> Vec<Rule> {
+    let mut found = Vec::new();
+    for rule in rules.iter().filter(|rule| rule.fits(asker, |_| true)) {
+        found.push(rule.clone());
+        if rule.fits(asker, |_| false) {
+            break;
+        }
+    }
+    found
+}
+
+impl Rule {
+    pub(crate) fn fits(&self, asker: Asker<'_>, is_member_of: impl Fn(&str) -> bool) -> bool {
+        let has = |names: &[Name], given: &str| {
+            names.iter().any(|name| match name.means {
+                Meaning::Itself => name.text == given,
+                Meaning::All => true,
+                Meaning::SameUser => asker.database == asker.role,
+                Meaning::SameRole => is_member_of(asker.database),
+                Meaning::Members => name.text.strip_prefix('+').is_some_and(&is_member_of),
+                Meaning::Replication => false,
+            })
+        };
+        self.is_for(asker.way) && has(&self.databases, asker.database) && has(&self.roles, asker.role)
+    }
+
+    fn is_for(&self, way: Way) -> bool {
+        match (self.kind, way) {
+            (Kind::Local, Way::Local) => true,
+            (Kind::Host | Kind::HostNoSsl, Way::Plain(address))
+            | (Kind::Host | Kind::HostSsl, Way::Tls(address)) => {
+                self.network.is_none_or(|network| network.contains(address))
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Network {
+    /// An IPv4 client is the same whether the port is IPv4 or IPv6: `10.0.0.0/8` and `::ffff:10.0.0.0/104` have it, `::/0` has not.
+    fn contains(self, client: IpAddr) -> bool {
+        use IpAddr::{V4, V6};
+        match (self.address, self.mask, client.to_canonical()) {
+            (V4(address), V4(mask), V4(client)) => address & mask == client & mask,
+            (V6(address), V6(mask), V6(client)) => address & mask == client & mask,
+            (V6(address), V6(mask), V4(client)) => {
+                (address & mask).to_ipv4_mapped().is_some()
+                    && address & mask == client.to_ipv6_mapped() & mask
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Kind {
+    pub(super) const ALL: [Kind; 4] = [Kind::Local, Kind::Host, Kind::HostSsl, Kind::HostNoSsl];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Kind::Local => "local",
+            Kind::Host => "host",
+            Kind::HostSsl => "hostssl",
+            Kind::HostNoSsl => "hostnossl",
+        }
+    }
+}
+
+impl Method {
+    pub(super) const ALL: [Method; 6] =
+        [Method::Trust, Method::Reject, Method::Scram, Method::Md5, Method::Cert, Method::Peer];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Method::Trust => "trust",
+            Method::Reject => "reject",
+            Method::Scram => "scram-sha-256",
+            Method::Md5 => "md5",
+            Method::Cert => "cert",
+            Method::Peer => "peer",
+        }
+    }
+}
+
+impl ClientCert {
+    pub(super) fn option(self) -> &'static str {
+        match self {
+            ClientCert::VerifyCa => "clientcert=verify-ca",
+            ClientCert::VerifyFull => "clientcert=verify-full",
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Whether a client may come in: the rule that is its own (`access`), and the proof that this asks for.
+
+use super::auth::{self, Refusal};
+use super::listener::Shared;
+use super::startup::Startup;
+use super::tunnel::Origin;
+use super::visit::Visitor;
+use crate::access::{ClientCert, Method, Way};
+use crate::config::Authentication;
+use sql::node::SqlNode;
+use sql::session::run::{self, Login};
+use sql::{SqlError, SqlState};
+use std::io;
+
+/// What a client has to show.
+#[derive(Clone, Copy)]
+struct Demand {
+    method: Method,
+    client_cert: Option<ClientCert>,
+    /// Of the rule, if there is one.
+    line: Option<i32>,
+}
+
+/// The role and database of a client and how it has proved to be that role, or why it may not come in.
+pub(super) async fn admit(
+    visitor: &mut Visitor,
+    shared: &Shared,
+    node: &SqlNode,
+    startup: &Startup,
+) -> io::Result<Result<(Login, Method), Refusal>> {
+    let found = run::login(node, &startup.database, &startup.user)
+        .and_then(|login| Ok((demand(&visitor.arrival.origin, shared, startup, &login)?, login)));
+    let (demand, login) = match found {
+        Ok(found) => found,
+        Err(error) => return Ok(Err(error.into())),
+    };
+    if let Err(refusal) = prove(visitor, shared, startup, &login, demand).await? {
+        return Ok(Err(Refusal { rule: demand.line, ..refusal }));
+    }
+    Ok(login
+        .checked(&startup.database, &startup.user)
+        .map(|login| (login, demand.method))
+        .map_err(Refusal::from))
+}
+
+fn demand(origin: &Origin, shared: &Shared, startup: &Startup, login: &Login) -> Result<Demand, SqlError> {
+    let Some(rules) = &origin.rules else {
+        return without_rules(origin.way(), shared).map(|method| Demand {
+            method,
+            client_cert: None,
+            line: None,
+        });
+    };
+    let is_member_of = |role: &str| login.groups.iter().any(|group| group == role);
+    match rules.iter().find(|rule| rule.fits(origin.asker(startup), is_member_of)) {
+        Some(rule) => {
+            Ok(Demand { method: rule.method, client_cert: rule.client_cert, line: Some(rule.line) })
+        }
+        None => Err(not_authorized(format!("no pg_hba.conf entry for {}", described(origin, startup)))),
+    }
+}
+
+/// Passwords and data leave the machine only encrypted.
+fn without_rules(way: Way, shared: &Shared) -> Result<Method, SqlError> {
+    match (shared.role.config.authentication, way) {
+        (Authentication::Trust, _) => Ok(Method::Trust),
+        (Authentication::Password, Way::Plain(address)) if !address.is_loopback() => {
+            Err(not_authorized(format!("connections from {address} must use TLS"))
+                .with_hint("Connect with sslmode=require or stronger."))
+        }
+        (Authentication::Password, _) => Ok(Method::Scram),
+    }
+}
+
+async fn prove(
+    visitor: &mut Visitor,
+    shared: &Shared,
+    startup: &Startup,
+    login: &Login,
+    Demand { method, client_cert, .. }: Demand,
+) -> io::Result<Result<(), Refusal>> {
+    let (origin, user) = (&visitor.arrival.origin, &startup.user);
+    if client_cert.is_some() && origin.client_name.is_none() {
+        return Ok(Err(not_authorized("connection requires a valid client certificate".to_owned()).into()));
+    }
+    let is_another = client_cert == Some(ClientCert::VerifyFull) && origin.client_name.as_ref() != Some(user);
+    let proved = match method {
+        Method::Trust | Method::Cert => Ok(()),
+        Method::Reject => Err(failed(method, origin, startup).into()),
+        Method::Scram | Method::Md5 => auth::password(visitor, shared, startup, login).await?,
+        Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
+        Method::Peer => {
+            Err(Refusal::because(failed(method, origin, startup), "the system's user has another name"))
+        }
+    };
+    if proved.is_ok() && is_another {
+        let error = failed(method, &visitor.arrival.origin, startup);
+        return Ok(Err(Refusal::because(error, "the certificate has another common name")));
+    }
+    Ok(proved)
+}
+
+fn failed(method: Method, origin: &Origin, startup: &Startup) -> SqlError {
+    let user = &startup.user;
+    not_authorized(match method {
+        Method::Scram | Method::Md5 => return auth::wrong_password(user),
+        Method::Reject => format!("pg_hba.conf rejects connection for {}", described(origin, startup)),
+        Method::Trust => format!("\"trust\" authentication failed for user \"{user}\""),
+        Method::Cert => format!("certificate authentication failed for user \"{user}\""),
+        Method::Peer => format!("Peer authentication failed for user \"{user}\""),
+    })
+}
+
+fn described(origin: &Origin, Startup { user, database, .. }: &Startup) -> String {
+    let host = match origin.way() {
+        Way::Local => "[local]".to_owned(),
+        Way::Plain(address) | Way::Tls(address) => address.to_canonical().to_string(),
+    };
+    let encryption = if origin.is_tls { "SSL encryption" } else { "no encryption" };
+    format!("host \"{host}\", user \"{user}\", database \"{database}\", {encryption}")
+}
+
+fn not_authorized(message: String) -> SqlError {
+    SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+}

@@ -1,0 +1,33 @@
+//! What sessions show of the node's configuration.
+
+use crate::Result;
+use std::sync::Arc;
+
+/// See the module.
+#[derive(Clone, Default)]
+pub struct Configured {
+    /// Names and values of the settings that it decides.
+    pub settings: Vec<(&'static str, String)>,
+    /// Reads the file of access rules as it is now, whichever rules are in effect; `None`: the node has no such file.
+    pub read_rules: Option<RulesReader>,
+}
+
+pub type RulesReader = Arc<dyn Fn() -> Result<Vec<RuleRow>> + Send + Sync>;
+
+/// A row of `pg_hba_file_rules`.
+pub struct RuleRow {
+    pub line: i32,
+    /// Or what is wrong with the line.
+    pub rule: std::result::Result<RuleFields, String>,
+}
+
+/// A rule in the words of its file.
+pub struct RuleFields {
+    pub kind: &'static str,
+    pub databases: Vec<String>,
+    pub roles: Vec<String>,
+    pub address: Option<String>,
+    pub netmask: Option<String>,
+    pub method: &'static str,
+    pub option: Option<&'static str>,
+}
