@@ -106,6 +106,9 @@ pub struct Options {
     /// PEM file of the certificate's private key
     #[arg(long, env = "PHANTOMDB_TLS_KEY", value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
+    /// PEM file of the authorities that sign clients' certificates, for rules that ask for one
+    #[arg(long, env = "PHANTOMDB_TLS_CLIENT_CA", value_name = "FILE")]
+    pub tls_client_ca: Option<PathBuf>,
     /// File of rules for who may connect, in the form of pg_hba.conf [default: everybody with a password, from other machines by TLS]
     #[arg(long, env = "PHANTOMDB_HBA_FILE", value_name = "FILE")]
     pub hba_file: Option<PathBuf>,
@@ -125,7 +128,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 27] = [
+const KEYS: [&str; 28] = [
     "data-dir",
     "sql-addr",
     "http-addr",
@@ -149,6 +152,7 @@ const KEYS: [&str; 27] = [
     "insecure-anywhere",
     "tls-cert",
     "tls-key",
+    "tls-client-ca",
     "hba-file",
     "log-format",
     "log",
@@ -193,6 +197,8 @@ pub struct Config {
     pub first_password: Option<Password>,
     /// Certificate chain and key given by the user.
     pub tls_files: Option<(PathBuf, PathBuf)>,
+    /// The authorities of clients' certificates.
+    pub tls_client_ca: Option<PathBuf>,
     /// The rules of who may come in.
     pub hba_file: Option<PathBuf>,
     pub log_format: LogFormat,
@@ -251,6 +257,7 @@ impl Options {
             insecure_anywhere: self.insecure_anywhere.or(file.insecure_anywhere),
             tls_cert: self.tls_cert.or(file.tls_cert),
             tls_key: self.tls_key.or(file.tls_key),
+            tls_client_ca: self.tls_client_ca.or(file.tls_client_ca),
             hba_file: self.hba_file.or(file.hba_file),
             log_format: self.log_format.or(file.log_format),
             log: self.log.or(file.log),
@@ -276,6 +283,9 @@ impl Options {
         }
         if insecure && self.hba_file.is_some() {
             return wrong("insecure and hba-file exclude each other: write a rule with the method trust");
+        }
+        if self.tls_client_ca.is_some() && self.hba_file.is_none() {
+            return wrong("tls-client-ca needs hba-file: only a rule can ask a client for its certificate");
         }
         let tls_files = match (self.tls_cert, self.tls_key) {
             (Some(cert), Some(key)) => Some((cert, key)),
@@ -308,6 +318,7 @@ impl Options {
             authentication: if insecure { Authentication::Trust } else { Authentication::Password },
             first_password,
             tls_files,
+            tls_client_ca: self.tls_client_ca,
             hba_file: self.hba_file,
             log_format: self.log_format.unwrap_or_default(),
             log: self.log.unwrap_or_else(|| "info".to_owned()),

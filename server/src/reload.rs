@@ -30,6 +30,7 @@ impl Server {
             defaults: read.defaults.clone(),
             authentication_timeout: read.authentication_timeout,
             tls_files: read.tls_files.clone(),
+            tls_client_ca: read.tls_client_ca.clone(),
             hba_file: read.hba_file.clone(),
             ..self.config.clone()
         };
@@ -60,7 +61,7 @@ pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
 }
 
 pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {
-    let load = |file: &Path| access::load(file, None).map_err(ConfigError);
+    let load = |file: &Path| access::load(file, config.tls_client_ca.as_deref()).map_err(ConfigError);
     config.hba_file.as_deref().map(load).transpose()
 }
 
@@ -70,9 +71,13 @@ pub(crate) fn shown(config: &Config) -> Configured {
         ("max_connections", config.max_connections.to_string()),
         ("superuser_reserved_connections", config.reserved_connections.to_string()),
         ("authentication_timeout", format!("{}s", config.authentication_timeout.as_secs())),
+        ("ssl_ca_file", shown_path(config.tls_client_ca.as_deref())),
         ("hba_file", shown_path(config.hba_file.as_deref())),
     ];
-    let reader = |file: PathBuf| -> RulesReader { Arc::new(move || access::rows(&file, None)) };
+    let reader = |file: PathBuf| -> RulesReader {
+        let client_ca = config.tls_client_ca.clone();
+        Arc::new(move || access::rows(&file, client_ca.as_deref()))
+    };
     Configured { settings, read_rules: config.hba_file.clone().map(reader) }
 }
 

@@ -1,4 +1,5 @@
-//! TLS of the SQL port: the user's certificate, or one made at the first start. `binding`: what logins are bound to.
+//! TLS of the SQL port: the user's certificate, or one made at the first start, and the check of clients' certificates.
+//! `binding`: what logins are bound to.
 
 mod binding;
 
@@ -9,9 +10,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ServerConfig, version};
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
+use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
+use x509_certificate::X509Certificate;
 
 /// An acceptor, and the certificate's hash for channel binding if it has one.
 pub struct Tls {
@@ -40,26 +45,61 @@ pub(crate) fn of(config: &Config) -> Result<Tls, String> {
             own_files(&config.data_dir)
         }
     };
-    load(&certificate, &key).map_err(|error| error.to_string())
+    load(&certificate, &key, config.tls_client_ca.as_deref()).map_err(|error| error.to_string())
 }
 
-/// Reads certificate chain and key (PEM).
-pub fn load(certificate: &Path, key: &Path) -> Result<Tls, TlsError> {
-    let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_file_iter(certificate)
-        .and_then(Iterator::collect)
-        .map_err(|error| fault(certificate, error))?;
-    let Some(first) = chain.first() else { return Err(fault(certificate, "no certificate in it")) };
-    let certificate_hash = binding::certificate_hash(first);
+/// Reads certificate chain, key and the authorities of clients (PEM).
+pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<Tls, TlsError> {
+    let chain = certificates(certificate)?;
+    let certificate_hash = chain.first().and_then(|first| binding::certificate_hash(first));
     let private = PrivateKeyDer::from_pem_file(key).map_err(|error| fault(key, error))?;
     let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
+    let clients = match client_ca {
+        Some(file) => client_verifier(file, provider.clone())?,
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13, &version::TLS12])
         .map_err(|error| fault(certificate, error))?
-        .with_no_client_auth()
+        .with_client_cert_verifier(clients)
         .with_single_cert(chain, private)
         .map_err(|error| fault(certificate, error))?;
     config.alpn_protocols = vec![b"postgresql".to_vec()];
+    if client_ca.is_some() {
+        // A session of TLS that is resumed would outlive its certificate.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+    }
     Ok(Tls { acceptor: TlsAcceptor::from(Arc::new(config)), certificate_hash })
+}
+
+/// At least one.
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let all: Vec<_> = CertificateDer::pem_file_iter(file)
+        .and_then(Iterator::collect)
+        .map_err(|error| fault(file, error))?;
+    if all.is_empty() { Err(fault(file, "no certificate in it")) } else { Ok(all) }
+}
+
+/// A certificate that does not hold ends the handshake. Whether a client may come without any is up to its rule.
+fn client_verifier(
+    file: &Path,
+    provider: Arc<CryptoProvider>,
+) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+    let mut roots = RootCertStore::empty();
+    for authority in certificates(file)? {
+        roots.add(authority).map_err(|error| fault(file, error))?;
+    }
+    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
+    verifier.allow_unauthenticated().build().map_err(|error| fault(file, error))
+}
+
+/// The first common name of a certificate's subject. Empty, which is no role's name, if there is none to be read.
+pub(crate) fn common_name(certificate: &[u8]) -> String {
+    X509Certificate::from_der(certificate)
+        .ok()
+        .and_then(|read| read.subject_common_name())
+        .unwrap_or_default()
 }
 
 /// Where the first start keeps its own certificate: chain, key.

@@ -9,7 +9,8 @@ use sql::session::Session;
 use sql::settings::ErrorLevel;
 use sql::{SqlError, SqlState, session_line};
 use std::borrow::Cow;
-use std::fmt;
+use std::net::SocketAddr;
+use std::{fmt, io};
 
 /// What an error's line and its message to the client have in common. Random, so that nodes need not agree on it.
 #[derive(Clone, Copy)]
@@ -49,6 +50,17 @@ pub(super) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> T
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
     session_line!(CONNECTION, WARN, who, sqlstate, %trace, error, reason = *reason, rule = *rule, "{what}");
     trace
+}
+
+/// A connection has broken before its startup packet. That is worth a line if it was for the client's certificate.
+pub(super) fn not_opened(peer: SocketAddr, error: &io::Error) {
+    if let Some(cause @ rustls::Error::InvalidCertificate(_)) =
+        error.get_ref().and_then(|it| it.downcast_ref())
+    {
+        let message = format!("could not accept SSL connection: {cause}");
+        let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
+        refused(&Who { client: Some(peer), ..Who::default() }, &error.into());
+    }
 }
 
 pub(super) fn logged_in(session: &Session, method: &str, tls: bool) {

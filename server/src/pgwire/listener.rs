@@ -148,7 +148,9 @@ impl Listener {
         let (own, keepalive) = (socket.local_addr().ok(), numbers(Line::open(&socket)?.keepalive()));
         let mut input = Input::default();
         let (socket, opened) =
-            startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor)).await?;
+            startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor))
+                .await
+                .inspect_err(|error| super::journal::not_opened(peer, error))?;
         let certificate_hash =
             welcome.tls.as_ref().filter(|_| socket.is_tls()).and_then(|tls| tls.certificate_hash.clone());
         let mut origin = Origin {
@@ -157,7 +159,7 @@ impl Listener {
             is_tls: socket.is_tls(),
             certificate_hash,
             keepalive,
-            client_name: None,
+            client_name: socket.client_name(),
             system_user: None,
             rules: None,
         };

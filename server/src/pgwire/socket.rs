@@ -55,6 +55,12 @@ impl Socket {
         }
     }
 
+    /// The common name in the client's certificate, which the handshake has verified.
+    pub(super) fn client_name(&self) -> Option<String> {
+        let Way::Direct(Link::Tls(stream)) = &self.way else { return None };
+        Some(crate::tls::common_name(stream.get_ref().1.peer_certificates()?.first()?))
+    }
+
     /// The client's connection, if this node has it.
     pub(super) fn tcp(&self) -> Option<&TcpStream> {
         match &self.way {

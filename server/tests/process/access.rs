@@ -1,5 +1,6 @@
 //! Who may come in (`docs/access.md`), as psql is told.
 
+mod certificates;
 mod rules;
 
 use super::harness::{PATIENCE, Server, binary};
