@@ -1,5 +1,6 @@
 //! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
 
+use crate::access::Pauses;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
@@ -72,6 +73,7 @@ impl Server {
             welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config)),
             mock_secret: rand::random(),
+            pauses: Pauses::default(),
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
             trunks: Trunks::default(),

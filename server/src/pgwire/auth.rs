@@ -8,6 +8,7 @@ use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
 use super::startup::Startup;
 use super::visit::Visitor;
+use crate::access::Crowded;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
@@ -102,13 +103,21 @@ async fn scram(
     let Ok(client_final) = std::str::from_utf8(&last) else {
         return Ok(Err(malformed("malformed SCRAM message")));
     };
-    Ok(match exchange.finish(client_final) {
-        Ok(signature) => {
+    let is_wrong = |outcome: &Result<String, Failure>| *outcome == Err(Failure::WrongPassword);
+    let (source, check) = (arrival.origin.source(), || exchange.finish(client_final));
+    Ok(match shared.pauses.in_turn(&source, &startup.user, check, is_wrong).await {
+        Ok(Ok(signature)) => {
             encode::authentication(out, &Request::SASLFinal(signature.into()));
             Ok(())
         }
-        Err(failure) => Err(error(failure, &startup.user)),
+        Ok(Err(failure)) => Err(error(failure, &startup.user)),
+        Err(Crowded) => Err(crowded()),
     })
+}
+
+fn crowded() -> SqlError {
+    SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "too many connections are waiting after wrong passwords")
+        .with_hint("The password was not checked. Try again later.")
 }
 
 fn error(failure: Failure, user: &str) -> SqlError {

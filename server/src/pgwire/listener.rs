@@ -13,7 +13,7 @@ use super::threads::{NetworkThreads, Seat};
 use super::trunk::{End, Stream, Trunk, Trunks};
 use super::tunnel::{Arrival, Origin, Want, numbers};
 use super::visit::Visitor;
-use crate::access::{self, Rule};
+use crate::access::{self, Pauses, Rule};
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
@@ -38,6 +38,7 @@ pub(crate) struct Shared {
     pub(crate) role: Arc<Role>,
     /// Key of the verifiers that unknown roles seem to have.
     pub(crate) mock_secret: [u8; 32],
+    pub(crate) pauses: Pauses,
     pub(crate) gate: Arc<Gate>,
     pub(crate) welcome: RwLock<Arc<Welcome>>,
     /// Clients of this node whose sessions run on another one.

@@ -13,7 +13,7 @@
 use super::cancel::CancelKey;
 use super::encode::message;
 use super::startup::Startup;
-use crate::access::{Asker, Rule, Way};
+use crate::access::{Asker, Rule, Source, Way};
 use serde::{Deserialize, Serialize};
 use sql::session::SessionImage;
 use sql::settings::Keepalive;
@@ -49,6 +49,10 @@ pub(super) struct Origin {
 impl Origin {
     pub(super) fn way(&self) -> Way {
         if self.is_tls { Way::Tls(self.peer.ip()) } else { Way::Plain(self.peer.ip()) }
+    }
+
+    pub(super) fn source(&self) -> Source {
+        Source::of(self.peer.ip())
     }
 
     pub(super) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {

@@ -1,6 +1,7 @@
 //! Who may come in (`docs/access.md`), as psql is told.
 
 mod certificates;
+mod pause;
 mod rules;
 
 use super::harness::{PATIENCE, Server, binary};

@@ -1,0 +1,211 @@
+//! The pause after wrong passwords, by source and by the name of the role, whether there is such a role or not.
+//!
+//! It lies before the next password is looked at, right or wrong, and not before the answer to a wrong one: so a client learns
+//! nothing by hanging up, and connections side by side get their turns one after the other. A right password takes nothing
+//! back, or an application that logs in often would clear the way for whoever guesses from its address.
+
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::{Duration, Instant};
+
+/// Wrong passwords that no pause follows: people mistype, and libpq tries again without TLS.
+const FREE: u32 = 4;
+/// Each pause is twice the one before.
+const FIRST: Duration = Duration::from_millis(250);
+/// Well below the default of `--authentication-timeout`.
+const LONGEST: Duration = Duration::from_secs(16);
+/// After so long without a wrong password the count begins anew.
+const FORGOTTEN: Duration = Duration::from_secs(600);
+/// Beyond so many the source that has failed longest ago is forgotten. With `MOST_ROLES` that is about 5 MB.
+const MOST_SOURCES: usize = 4096;
+/// Further roles of a source share one count: trying other names must not push out a name's own.
+const MOST_ROLES: usize = 16;
+/// Clients that wait for their turns: half of the places for logging in, and a quarter of that from one source.
+const MOST_WAITING: usize = crate::descriptors::LOGINS / 2;
+const MOST_WAITING_OF_ONE: usize = MOST_WAITING / 4;
+
+/// Where passwords come from.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Source {
+    Network(IpAddr),
+}
+
+impl Source {
+    /// Whoever has one address of IPv6 has all of its /64.
+    pub(crate) fn of(address: IpAddr) -> Source {
+        Source::Network(match address.to_canonical() {
+            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+            address => address,
+        })
+    }
+}
+
+/// Too many wait already: the password was not looked at.
+pub(crate) struct Crowded;
+
+#[derive(Default)]
+pub(crate) struct Pauses {
+    state: Mutex<State>,
+    /// Names are kept as hashes: a client chooses how long they are.
+    names: RandomState,
+}
+
+#[derive(Default)]
+struct State {
+    failures: HashMap<Source, Vec<Failures>>,
+    waiting: Vec<Source>,
+}
+
+struct Failures {
+    /// `None`: all that have no count of their own.
+    role: Option<u64>,
+    count: u32,
+    last: Instant,
+}
+
+/// A client's place among those that wait, until dropped.
+struct Waiting<'p>(&'p Pauses, &'p Source);
+
+impl Pauses {
+    /// Runs `check` when it is the client's turn, and counts what `is_wrong`. It runs under a lock: no other check comes between.
+    pub(crate) async fn in_turn<T>(
+        &self,
+        source: &Source,
+        role: &str,
+        check: impl FnOnce() -> T,
+        is_wrong: impl FnOnce(&T) -> bool,
+    ) -> Result<T, Crowded> {
+        let (role, mut place) = (self.names.hash_one(role), None);
+        loop {
+            let turn = {
+                let (mut state, now) = (self.state.lock(), Instant::now());
+                let Some(turn) = state.turn(source, role).filter(|turn| now < *turn) else {
+                    let outcome = check();
+                    if is_wrong(&outcome) {
+                        state.count(source, role, now);
+                    }
+                    return Ok(outcome);
+                };
+                if place.is_none() {
+                    state.wait(source)?;
+                }
+                turn
+            };
+            place.get_or_insert_with(|| Waiting(self, source));
+            tokio::time::sleep_until(turn.into()).await;
+        }
+    }
+}
+
+impl State {
+    /// When the next password may be looked at, if there were wrong ones.
+    fn turn(&self, source: &Source, role: u64) -> Option<Instant> {
+        let all = self.failures.get(source)?;
+        let of = |role| all.iter().find(|failures| failures.role == role);
+        let failures = of(Some(role)).or_else(|| of(None))?;
+        let doublings = failures.count.checked_sub(FREE + 1)?;
+        Some(failures.last + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(LONGEST))
+    }
+
+    fn count(&mut self, source: &Source, role: u64, now: Instant) {
+        if self.failures.len() >= MOST_SOURCES && !self.failures.contains_key(source) {
+            let oldest = self.failures.iter().min_by_key(|(_, all)| all.iter().map(|it| it.last).max());
+            if let Some(oldest) = oldest.map(|(source, _)| source.clone()) {
+                self.failures.remove(&oldest);
+            }
+        }
+        let all = self.failures.entry(source.clone()).or_default();
+        all.retain(|failures| now < failures.last + FORGOTTEN);
+        let has = |role| all.iter().any(|failures| failures.role == role);
+        let role = (has(Some(role)) || (all.len() < MOST_ROLES && !has(None))).then_some(role);
+        match all.iter_mut().find(|failures| failures.role == role) {
+            Some(failures) => (failures.count, failures.last) = (failures.count.saturating_add(1), now),
+            None => all.push(Failures { role, count: 1, last: now }),
+        }
+    }
+
+    fn wait(&mut self, source: &Source) -> Result<(), Crowded> {
+        let own = self.waiting.iter().filter(|other| *other == source).count();
+        if self.waiting.len() >= MOST_WAITING || own >= MOST_WAITING_OF_ONE {
+            return Err(Crowded);
+        }
+        self.waiting.push(source.clone());
+        Ok(())
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        let waiting = &mut self.0.state.lock().waiting;
+        if let Some(at) = waiting.iter().position(|source| source == self.1) {
+            waiting.swap_remove(at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    fn source(number: usize) -> Source {
+        Source::of(std::net::Ipv4Addr::from_bits(number as u32).into())
+    }
+
+    #[test]
+    fn the_pause_grows_for_one_source_and_role_and_is_forgotten() {
+        let (mut state, now) = (State::default(), Instant::now());
+        let mut fail = || {
+            state.count(&source(1), 7, now);
+            state.turn(&source(1), 7).map_or(0, |turn| (turn - now).as_millis())
+        };
+        let pauses: Vec<_> = (0..100).map(|_| fail()).collect();
+        assert_eq!(pauses[..12], [0, 0, 0, 0, 250, 500, 1000, 2000, 4000, 8000, 16000, 16000]);
+        assert_eq!(pauses[99], 16000);
+        assert_eq!([state.turn(&source(2), 7), state.turn(&source(1), 8)], [None, None]);
+        state.count(&source(1), 7, now + FORGOTTEN);
+        assert_eq!(state.turn(&source(1), 7), None);
+
+        let of = |address: &str| Source::of(address.parse().unwrap());
+        assert_eq!(of("2001:db8::1"), of("2001:db8::ffff:2"));
+        assert_ne!(of("2001:db8::1"), of("2001:db8:0:1::1"));
+        assert_eq!(of("::ffff:192.0.2.1"), of("192.0.2.1"));
+    }
+
+    #[test]
+    fn many_names_and_sources_take_bounded_room_and_names_push_nothing_out() {
+        let (mut state, now) = (State::default(), Instant::now());
+        (0..=FREE).for_each(|_| state.count(&source(0), 0, now));
+        (1..1000).for_each(|role| state.count(&source(0), role, now));
+        assert_eq!(state.failures[&source(0)].len(), MOST_ROLES + 1);
+        assert_eq!(state.turn(&source(0), 0), Some(now + FIRST));
+        assert_eq!(state.turn(&source(0), 5000), Some(now + LONGEST));
+        (1..=MOST_SOURCES).for_each(|number| state.count(&source(number), 0, now + FIRST));
+        assert_eq!(state.failures.len(), MOST_SOURCES);
+        assert!(!state.failures.contains_key(&source(0)));
+    }
+
+    #[tokio::test]
+    async fn no_password_is_looked_at_during_a_pause_and_few_wait() {
+        let (pauses, later) = (Pauses::default(), Instant::now() + Duration::from_secs(3600));
+        let sources: Vec<_> = (0..10).map(source).collect();
+        for source in &sources {
+            (0..=FREE).for_each(|_| pauses.state.lock().count(source, pauses.names.hash_one("ann"), later));
+        }
+        let mut waiting = Vec::new();
+        for source in sources.iter().flat_map(|source| [source; 20]) {
+            let mut client =
+                Box::pin(pauses.in_turn(source, "ann", || unreachable!("looked at"), |(): &()| false));
+            if client.as_mut().now_or_never().is_none() {
+                waiting.push((source, client));
+            }
+        }
+        assert_eq!(waiting.len(), MOST_WAITING);
+        assert_eq!(waiting.iter().filter(|(from, _)| **from == sources[0]).count(), MOST_WAITING_OF_ONE);
+        assert!(pauses.in_turn(&source(11), "ann", || (), |()| false).await.is_ok());
+        drop(waiting);
+        assert!(pauses.state.lock().waiting.is_empty());
+    }
+}
