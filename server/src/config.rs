@@ -43,6 +43,9 @@ pub struct Options {
     /// Address of the SQL port [default: 127.0.0.1:5432]
     #[arg(long, env = "PHANTOMDB_SQL_ADDR", value_name = "HOST:PORT")]
     pub sql_addr: Option<String>,
+    /// Directory for a Unix socket with the number of that port [default: none]
+    #[arg(long, env = "PHANTOMDB_SOCKET_DIR", value_name = "DIR")]
+    pub socket_dir: Option<PathBuf>,
     /// Address of the HTTP port [default: 127.0.0.1:8080]
     #[arg(long, env = "PHANTOMDB_HTTP_ADDR", value_name = "HOST:PORT")]
     pub http_addr: Option<String>,
@@ -128,9 +131,10 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 28] = [
+const KEYS: [&str; 29] = [
     "data-dir",
     "sql-addr",
+    "socket-dir",
     "http-addr",
     "rpc-addr",
     "advertise-addr",
@@ -176,6 +180,8 @@ pub struct Url {
 pub struct Config {
     pub data_dir: PathBuf,
     pub sql_addr: SocketAddr,
+    /// Where the Unix socket is, if there is one.
+    pub socket_dir: Option<PathBuf>,
     pub http_addr: SocketAddr,
     /// `None`: the node is alone.
     pub cluster: Option<ClusterConfig>,
@@ -234,6 +240,7 @@ impl Options {
         Options {
             data_dir: self.data_dir.or(file.data_dir),
             sql_addr: self.sql_addr.or(file.sql_addr),
+            socket_dir: self.socket_dir.or(file.socket_dir),
             http_addr: self.http_addr.or(file.http_addr),
             rpc_addr: self.rpc_addr.or(file.rpc_addr),
             advertise_addr: self.advertise_addr.or(file.advertise_addr),
@@ -304,6 +311,7 @@ impl Options {
         Ok(Config {
             data_dir: self.data_dir.unwrap_or_else(|| PathBuf::from("phantom-data")),
             sql_addr,
+            socket_dir: self.socket_dir,
             http_addr,
             cluster,
             memory: memory(self.memory.as_deref().unwrap_or("25%"))?,

@@ -7,7 +7,8 @@
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
 //! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
-//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself. `journal` and `statements` write to the log.
+//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself, `local` the Unix socket.
+//! `journal` and `statements` write to the log.
 //!
 //! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
 //! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session
@@ -34,6 +35,7 @@ mod input;
 mod journal;
 mod line;
 mod listener;
+mod local;
 mod login;
 mod moving;
 mod relay;
@@ -52,5 +54,6 @@ mod visit;
 
 pub(crate) use cancel::Cancels;
 pub(crate) use listener::{Listener, Shared, Welcome};
+pub(crate) use local::SocketFile;
 pub use threads::NetworkThreads;
 pub(crate) use trunk::Trunks;

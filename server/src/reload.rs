@@ -72,6 +72,7 @@ pub(crate) fn shown(config: &Config) -> Configured {
         ("superuser_reserved_connections", config.reserved_connections.to_string()),
         ("authentication_timeout", format!("{}s", config.authentication_timeout.as_secs())),
         ("ssl_ca_file", shown_path(config.tls_client_ca.as_deref())),
+        ("unix_socket_directories", shown_path(config.socket_dir.as_deref())),
         ("hba_file", shown_path(config.hba_file.as_deref())),
     ];
     let reader = |file: PathBuf| -> RulesReader {
@@ -91,6 +92,7 @@ fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
     let same = [
         ("data-dir", old.data_dir == new.data_dir),
         ("sql-addr", old.sql_addr == new.sql_addr),
+        ("socket-dir", old.socket_dir == new.socket_dir),
         ("http-addr", old.http_addr == new.http_addr),
         ("an option of the cluster", old.cluster == new.cluster),
         ("memory", old.memory == new.memory),

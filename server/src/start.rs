@@ -5,7 +5,7 @@ use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
 use crate::node::{Node, Ports};
-use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, Trunks};
+use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile, Trunks};
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::Gate;
@@ -16,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, UnixListener};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
@@ -50,6 +50,7 @@ pub struct Server {
     /// Outlives the accepting: sessions end after that.
     listener: Arc<Listener>,
     accepting: AbortOnDropHandle<()>,
+    socket_file: Option<SocketFile>,
     serving: AbortOnDropHandle<()>,
 }
 
@@ -65,6 +66,7 @@ impl Server {
         let web = bind(&threads, "HTTP", read.http_addr).await?;
         let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;
         let (sql_addr, http_addr, status) = (local(&sql)?, local(&web)?, Arc::new(Status::new()));
+        let (socket_file, unix) = bind_unix(&threads, read, sql_addr.port())?.unzip();
         let serving = AbortOnDropHandle::new(threads.door().spawn(serve_http(web, status.clone())));
         let (config, shares) = with_descriptors(read)?;
         let ports = rpc.as_ref().map(|rpc| Ports { rpc, sql: sql_addr });
@@ -86,7 +88,7 @@ impl Server {
             net.serve(&node.cluster, rpc, Box::new(Guests(Arc::downgrade(&listener))));
         }
         let accepting =
-            AbortOnDropHandle::new(listener.threads.door().spawn(Listener::clone(&listener).run(sql)));
+            AbortOnDropHandle::new(listener.threads.door().spawn(Listener::clone(&listener).run(sql, unix)));
         status.get_or_init(|| shared.clone());
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
@@ -99,6 +101,7 @@ impl Server {
             running,
             listener,
             accepting,
+            socket_file,
             serving,
         })
     }
@@ -122,9 +125,9 @@ impl Server {
 
     /// Lets no one in any more, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
     pub async fn shutdown(self) -> Result<(), StartError> {
-        let Server { shared, running, listener, accepting, serving, .. } = self;
+        let Server { shared, running, listener, accepting, socket_file, serving, .. } = self;
         shared.role.close();
-        drop(accepting);
+        drop((accepting, socket_file));
         let ended = match running {
             Some(running) => running.await.map_err(failed).and_then(|ended| ended.map_err(StartError)),
             None => Ok(()),
@@ -152,6 +155,9 @@ impl Server {
             config.data_dir.display(),
             reachable(self.sql_addr),
         );
+        if let Some(file) = &self.socket_file {
+            text.push_str(&format!("  socket      {}\n", file.path().display()));
+        }
         if let Some(net) = &self.shared.role.node.net {
             let (id, cluster) = (net.identity().id().0, net.identity().cluster());
             text.push_str(&format!("  node        {id} of cluster {cluster}, rpc {}\n", net.address()));
@@ -235,6 +241,17 @@ fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
 async fn bind(threads: &NetworkThreads, name: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
     let bound = threads.door().spawn(TcpListener::bind(address)).await.map_err(failed)?;
     bound.map_err(|error| StartError(format!("cannot listen on {address} ({name}): {error}")))
+}
+
+fn bind_unix(
+    threads: &NetworkThreads,
+    config: &Config,
+    port: u16,
+) -> Result<Option<(SocketFile, UnixListener)>, StartError> {
+    let Some(dir) = &config.socket_dir else { return Ok(None) };
+    let (file, listener) = SocketFile::bind(dir, port).map_err(StartError)?;
+    let _door = threads.door().enter();
+    Ok(Some((file, UnixListener::from_std(listener).map_err(failed)?)))
 }
 
 fn bind_rpc(address: SocketAddr) -> Result<std::net::TcpListener, StartError> {

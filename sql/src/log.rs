@@ -4,9 +4,8 @@
 
 pub(crate) mod audit;
 
-use crate::shared::SessionHandle;
+use crate::shared::{Peer, SessionHandle};
 use std::borrow::Cow;
-use std::net::SocketAddr;
 
 /// Target of log-ins, refusals and disconnections.
 pub const CONNECTION: &str = "connection";
@@ -47,7 +46,7 @@ pub struct Who {
     pub user: Option<String>,
     pub database: Option<String>,
     /// Also when another node relays its bytes.
-    pub client: Option<SocketAddr>,
+    pub client: Option<Peer>,
     pub application: Option<String>,
 }
 

@@ -18,7 +18,7 @@ mod sequence;
 mod xids;
 
 pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
-pub use activity::Phase;
+pub use activity::{Peer, Phase};
 pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
 pub use hub::{SessionHandle, Sessions};

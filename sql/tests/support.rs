@@ -5,7 +5,7 @@ use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
 use sql::session::{Formats, Portal, Session, SessionStart, Step, run};
 use sql::shared::hub::{self, Places, Rank};
-use sql::shared::{Alone, Cluster, Sessions};
+use sql::shared::{Alone, Cluster, Peer, Sessions};
 use sql::types::Datum;
 use sql::{Oid, Result};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
@@ -19,7 +19,7 @@ use storage::vfs::SimVfs;
 use txn::{Limits, TxnDb};
 
 /// What clients say that they come from.
-pub(crate) const CLIENT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 1));
+pub(crate) const CLIENT: Peer = Peer::Tcp(SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 1)));
 
 pub(crate) async fn start(disk: SimVfs) -> Arc<SqlNode> {
     let db = TxnDb::new(store(disk), Limits::default()).unwrap();

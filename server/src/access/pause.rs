@@ -30,6 +30,8 @@ const MOST_WAITING_OF_ONE: usize = MOST_WAITING / 4;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Source {
     Network(IpAddr),
+    /// The Unix socket, by the id of the system's user.
+    Local(Option<u32>),
 }
 
 impl Source {

@@ -249,7 +249,11 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         .flat_map(|(cert, key)| [["--tls-cert".into(), cert.into()], ["--tls-key".into(), key.into()]]);
     let defaults =
         config.defaults.iter().map(|(name, value)| ["--set".into(), format!("{name}={value}").into()]);
-    let access = [("--hba-file", &config.hba_file), ("--tls-client-ca", &config.tls_client_ca)];
+    let access = [
+        ("--hba-file", &config.hba_file),
+        ("--tls-client-ca", &config.tls_client_ca),
+        ("--socket-dir", &config.socket_dir),
+    ];
     let access = access.into_iter().filter_map(|(flag, path)| Some([flag.into(), path.as_ref()?.into()]));
     texts.chain(files).chain(access).chain(defaults).flatten().collect()
 }

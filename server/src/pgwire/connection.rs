@@ -538,7 +538,8 @@ impl Connection {
         match self.socket.tcp() {
             _ if had == asked => return,
             Some(tcp) => Line::of(had).follow(tcp, asked),
-            None => tunnel::Aside::Keepalive(asked).put(&mut self.out),
+            None if self.socket.is_relayed() => tunnel::Aside::Keepalive(asked).put(&mut self.out),
+            None => {}
         }
         self.origin.keepalive = tunnel::numbers(asked);
     }

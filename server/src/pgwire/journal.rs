@@ -7,9 +7,9 @@ use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
 use sql::parse::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
 use sql::session::Session;
 use sql::settings::ErrorLevel;
+use sql::shared::Peer;
 use sql::{SqlError, SqlState, session_line};
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::{fmt, io};
 
 /// What an error's line and its message to the client have in common. Random, so that nodes need not agree on it.
@@ -53,7 +53,7 @@ pub(super) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> T
 }
 
 /// A connection has broken before its startup packet. That is worth a line if it was for the client's certificate.
-pub(super) fn not_opened(peer: SocketAddr, error: &io::Error) {
+pub(super) fn not_opened(peer: Peer, error: &io::Error) {
     if let Some(cause @ rustls::Error::InvalidCertificate(_)) =
         error.get_ref().and_then(|it| it.downcast_ref())
     {

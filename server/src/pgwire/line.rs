@@ -7,7 +7,7 @@ use libc::{
 use sql::settings::Keepalive;
 use sql::shared::SessionHandle;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -106,8 +106,8 @@ impl Drop for Watch {
 }
 
 /// See [`Socket::has_ended`].
-pub(super) fn has_ended(socket: &TcpStream) -> io::Result<impl Fn() -> bool + use<>> {
-    let socket = socket.as_fd().try_clone_to_owned()?;
+pub(super) fn has_ended(socket: BorrowedFd<'_>) -> io::Result<impl Fn() -> bool + use<>> {
+    let socket = socket.try_clone_to_owned()?;
     Ok(move || {
         let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
         // SAFETY: one `pollfd`, and no waiting.

@@ -5,27 +5,29 @@ use super::cancel::Cancels;
 use super::connection::Connection;
 use super::input::Input;
 use super::line::Line;
-use super::login;
 use super::moving::leave;
 use super::socket::Socket;
-use super::startup::{self, Opened};
+use super::startup::{self, Opened, Startup};
 use super::threads::{NetworkThreads, Seat};
 use super::trunk::{End, Stream, Trunk, Trunks};
 use super::tunnel::{Arrival, Origin, Want, numbers};
 use super::visit::Visitor;
-use crate::access::{self, Pauses, Rule};
+use super::{local, login};
+use crate::access::{self, Method, Pauses, Rule};
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
 use cluster::net::{Gate, Pass};
+use futures::future::OptionFuture;
 use parking_lot::RwLock;
+use sql::shared::Peer;
 use sql::{SqlError, SqlState};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::runtime::Handle;
 
 /// Pause after an accept that failed, for want of file descriptors say.
@@ -84,6 +86,28 @@ pub(crate) struct Listener {
     pub(crate) elsewhere: Handle,
 }
 
+/// A connection of which nothing has been read.
+enum Accepted {
+    Tcp(TcpStream, SocketAddr),
+    Local(UnixStream),
+}
+
+impl Accepted {
+    fn open(self) -> io::Result<(Socket, Origin)> {
+        match self {
+            Accepted::Tcp(socket, peer) => {
+                socket.set_nodelay(true)?;
+                let (own, keepalive) = (socket.local_addr().ok(), numbers(Line::open(&socket)?.keepalive()));
+                Ok((Socket::plain(socket), Origin { own, keepalive, ..Origin::new(Peer::Tcp(peer)) }))
+            }
+            Accepted::Local(socket) => {
+                let uid = Some(socket.peer_cred()?.uid());
+                Ok((Socket::local(socket), Origin { uid, ..Origin::new(Peer::Local) }))
+            }
+        }
+    }
+}
+
 /// How far the door has brought a client.
 enum Received {
     Session(Connection),
@@ -91,15 +115,21 @@ enum Received {
 }
 
 impl Listener {
-    /// Accepts on the SQL port until dropped, on the network's door.
-    pub(crate) async fn run(self, port: TcpListener) {
+    /// Accepts on the SQL port and the Unix socket until dropped, on the network's door.
+    pub(crate) async fn run(self, port: TcpListener, unix: Option<UnixListener>) {
         loop {
-            match port.accept().await {
-                Ok((socket, peer)) => {
+            let accepted = tokio::select! {
+                tcp = port.accept() => tcp.map(|(socket, peer)| Accepted::Tcp(socket, peer)),
+                Some(local) = OptionFuture::from(unix.as_ref().map(UnixListener::accept)) => {
+                    local.map(|(socket, _)| Accepted::Local(socket))
+                }
+            };
+            match accepted {
+                Ok(accepted) => {
                     let (listener, pass) = (self.clone(), self.shared.gate.enter());
                     tokio::spawn(async move {
                         let received =
-                            listener.shared.while_unknown(&pass, listener.receive(socket, peer, &pass)).await;
+                            listener.shared.while_unknown(&pass, listener.receive(accepted, &pass)).await;
                         listener.seat(&listener.threads.freest(), received, pass);
                     });
                 }
@@ -138,32 +168,18 @@ impl Listener {
     }
 
     /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: there is none to be.
-    async fn receive(
-        &self,
-        socket: TcpStream,
-        peer: SocketAddr,
-        pass: &Pass,
-    ) -> io::Result<Option<Received>> {
-        socket.set_nodelay(true)?;
+    async fn receive(&self, accepted: Accepted, pass: &Pass) -> io::Result<Option<Received>> {
         let (welcome, role) = (self.shared.welcome.read().clone(), &self.shared.role);
-        let (own, keepalive) = (socket.local_addr().ok(), numbers(Line::open(&socket)?.keepalive()));
-        let mut input = Input::default();
-        let (socket, opened) =
-            startup::open(socket, &mut input, welcome.tls.as_ref().map(|tls| &tls.acceptor))
-                .await
-                .inspect_err(|error| super::journal::not_opened(peer, error))?;
-        let certificate_hash =
-            welcome.tls.as_ref().filter(|_| socket.is_tls()).and_then(|tls| tls.certificate_hash.clone());
-        let mut origin = Origin {
-            peer,
-            own,
-            is_tls: socket.is_tls(),
-            certificate_hash,
-            keepalive,
-            client_name: socket.client_name(),
-            system_user: None,
-            rules: None,
-        };
+        let (socket, mut origin) = accepted.open()?;
+        let (peer, mut input) = (origin.peer, Input::default());
+        let tls = welcome.tls.as_ref().filter(|_| peer != Peer::Local);
+        let opened = startup::open(socket, &mut input, tls.map(|tls| &tls.acceptor)).await;
+        let (socket, opened) = opened.inspect_err(|error| super::journal::not_opened(peer, error))?;
+        if let Some(tls) = tls.filter(|_| socket.is_tls()) {
+            origin.is_tls = true;
+            origin.certificate_hash.clone_from(&tls.certificate_hash);
+            origin.client_name = socket.client_name();
+        }
         let want = match opened {
             Opened::Closed => return Ok(None),
             Opened::Refused(error) => Err(error),
@@ -176,9 +192,7 @@ impl Listener {
             }
             Opened::Session(_) if role.is_draining() => Err(drains()),
             Opened::Session(startup) => {
-                // The newest: a connection that was opened before a reload must not keep the rules of that time.
-                let (welcome, asker) = (self.shared.welcome.read().clone(), origin.asker(&startup));
-                origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, asker));
+                self.add_rules(&mut origin, &startup).await?;
                 Ok(Want::Start(startup))
             }
         };
@@ -197,6 +211,17 @@ impl Listener {
             }
             None => Ok(Some(Received::Visitor(visitor))),
         }
+    }
+
+    /// The newest: a connection that was opened before a reload must not keep the rules of that time.
+    async fn add_rules(&self, origin: &mut Origin, startup: &Startup) -> io::Result<()> {
+        let (welcome, asker) = (self.shared.welcome.read().clone(), origin.asker(startup));
+        origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, asker));
+        let needs_name = origin.rules.iter().flatten().any(|rule| rule.method == Method::Peer);
+        if let Some(uid) = origin.uid.filter(|_| needs_name) {
+            origin.system_user = tokio::task::spawn_blocking(move || local::user_name(uid)).await?;
+        }
+        Ok(())
     }
 
     async fn receive_relayed(&self, mut stream: Stream, pass: &Pass) -> io::Result<Option<Received>> {

@@ -5,11 +5,12 @@ use super::trunk::Stream;
 use cluster::Lease;
 use cluster::net::Link;
 use std::io;
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsAcceptor;
 
 pub(super) struct Socket {
@@ -20,12 +21,17 @@ pub(super) struct Socket {
 
 enum Way {
     Direct(Link),
+    Local(UnixStream),
     Relayed(Stream),
 }
 
 impl Socket {
     pub(super) fn plain(socket: TcpStream) -> Socket {
         Socket { way: Way::Direct(Link::Plain(socket)), lease: None }
+    }
+
+    pub(super) fn local(socket: UnixStream) -> Socket {
+        Socket { way: Way::Local(socket), lease: None }
     }
 
     pub(super) fn relayed(stream: Stream) -> Socket {
@@ -61,18 +67,19 @@ impl Socket {
         Some(crate::tls::common_name(stream.get_ref().1.peer_certificates()?.first()?))
     }
 
-    /// The client's connection, if this node has it.
+    /// The client's connection, if this node has it and it is one of TCP.
     pub(super) fn tcp(&self) -> Option<&TcpStream> {
         match &self.way {
             Way::Direct(link) => Some(link.tcp()),
-            Way::Relayed(_) => None,
+            Way::Local(_) | Way::Relayed(_) => None,
         }
     }
 
     /// Tells, whenever it is called, whether the client has closed its end. What it sent before may still be there to be read.
     pub(super) fn has_ended(&self) -> io::Result<Box<dyn Fn() -> bool + Send>> {
         Ok(match &self.way {
-            Way::Direct(link) => Box::new(line::has_ended(link.tcp())?),
+            Way::Direct(link) => Box::new(line::has_ended(link.tcp().as_fd())?),
+            Way::Local(socket) => Box::new(line::has_ended(socket.as_fd())?),
             Way::Relayed(stream) => Box::new(stream.has_ended()),
         })
     }
@@ -81,6 +88,10 @@ impl Socket {
     pub(super) fn move_here(&mut self) -> io::Result<()> {
         match &mut self.way {
             Way::Direct(link) => link.move_here(),
+            Way::Local(socket) => {
+                *socket = UnixStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
+                Ok(())
+            }
             Way::Relayed(_) => Ok(()),
         }
     }
@@ -90,6 +101,7 @@ impl AsyncRead for Socket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match &mut self.get_mut().way {
             Way::Direct(link) => Pin::new(link).poll_read(cx, buf),
+            Way::Local(socket) => Pin::new(socket).poll_read(cx, buf),
             Way::Relayed(stream) => Pin::new(stream).poll_read(cx, buf),
         }
     }
@@ -99,6 +111,7 @@ impl AsyncWrite for Socket {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         match &mut self.get_mut().way {
             Way::Direct(link) => Pin::new(link).poll_write(cx, buf),
+            Way::Local(socket) => Pin::new(socket).poll_write(cx, buf),
             Way::Relayed(stream) => Pin::new(stream).poll_write(cx, buf),
         }
     }
@@ -106,6 +119,7 @@ impl AsyncWrite for Socket {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.get_mut().way {
             Way::Direct(link) => Pin::new(link).poll_flush(cx),
+            Way::Local(socket) => Pin::new(socket).poll_flush(cx),
             Way::Relayed(stream) => Pin::new(stream).poll_flush(cx),
         }
     }
@@ -113,6 +127,7 @@ impl AsyncWrite for Socket {
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.get_mut().way {
             Way::Direct(link) => Pin::new(link).poll_shutdown(cx),
+            Way::Local(socket) => Pin::new(socket).poll_shutdown(cx),
             Way::Relayed(stream) => Pin::new(stream).poll_shutdown(cx),
         }
     }

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use sql::{SqlError, SqlState};
 use std::io;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 const CANCEL_REQUEST: u32 = 80_877_102;
@@ -41,13 +40,15 @@ pub(super) enum Opened {
 
 /// Negotiates until the startup packet is there.
 pub(super) async fn open(
-    socket: TcpStream,
+    mut socket: Socket,
     input: &mut Input,
     tls: Option<&TlsAcceptor>,
 ) -> io::Result<(Socket, Opened)> {
     let mut first = [0];
-    let is_direct = socket.peek(&mut first).await? == 1 && first[0] == TLS_HANDSHAKE;
-    let mut socket = Socket::plain(socket);
+    let is_direct = match socket.tcp() {
+        Some(tcp) => tcp.peek(&mut first).await? == 1 && first[0] == TLS_HANDSHAKE,
+        None => false,
+    };
     if is_direct {
         match direct_tls(socket, tls).await? {
             Some(encrypted) => socket = encrypted,

@@ -17,6 +17,7 @@ use crate::access::{Asker, Rule, Source, Way};
 use serde::{Deserialize, Serialize};
 use sql::session::SessionImage;
 use sql::settings::Keepalive;
+use sql::shared::Peer;
 use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -31,7 +32,7 @@ pub(super) const LONGEST: usize = 4 << 20;
 /// A client's connection as the node has it that took it.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Origin {
-    pub(super) peer: SocketAddr,
+    pub(super) peer: Peer,
     pub(super) own: Option<SocketAddr>,
     pub(super) is_tls: bool,
     /// What a log-in over TLS can be bound to.
@@ -40,19 +41,40 @@ pub(super) struct Origin {
     pub(super) keepalive: [i32; 4],
     /// The common name in the client's certificate, if it has shown a valid one; empty if that has none.
     pub(super) client_name: Option<String>,
-    /// Whose process is at the other end of the Unix socket, if a rule asks for that.
+    /// Whose process is at the other end of the Unix socket.
+    pub(super) uid: Option<u32>,
+    /// That user's name, if a rule asks for it.
     pub(super) system_user: Option<String>,
     /// Those of that node's rules that may be the client's; `None`: the node has no file of rules.
     pub(super) rules: Option<Vec<Rule>>,
 }
 
 impl Origin {
+    /// Before the client has said anything.
+    pub(super) fn new(peer: Peer) -> Origin {
+        Origin {
+            peer,
+            own: None,
+            is_tls: false,
+            certificate_hash: None,
+            keepalive: [0; 4],
+            client_name: None,
+            uid: None,
+            system_user: None,
+            rules: None,
+        }
+    }
+
     pub(super) fn way(&self) -> Way {
-        if self.is_tls { Way::Tls(self.peer.ip()) } else { Way::Plain(self.peer.ip()) }
+        match self.peer {
+            Peer::Tcp(address) if self.is_tls => Way::Tls(address.ip()),
+            Peer::Tcp(address) => Way::Plain(address.ip()),
+            Peer::Local => Way::Local,
+        }
     }
 
     pub(super) fn source(&self) -> Source {
-        Source::of(self.peer.ip())
+        self.peer.address().map_or(Source::Local(self.uid), |address| Source::of(address.ip()))
     }
 
     pub(super) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {

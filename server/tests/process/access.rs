@@ -3,8 +3,9 @@
 mod certificates;
 mod pause;
 mod rules;
+mod socket;
 
-use super::harness::{PATIENCE, Server, binary};
+use super::harness::{PATIENCE, Server, binary, start_words};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -39,15 +40,7 @@ impl Site {
     fn refusal(&self, options: &[&str]) -> String {
         let mut command = Command::new("timeout");
         command.arg(PATIENCE.as_secs().to_string()).arg(binary());
-        command.args([
-            "start",
-            "--sql-addr",
-            "127.0.0.1:0",
-            "--http-addr",
-            "127.0.0.1:0",
-            "--memory",
-            "256MiB",
-        ]);
+        command.args(start_words(options));
         command.args(["--data-dir", &self.path("other"), "--hba-file", &self.path("hba")]);
         let output = command.args(options).output().unwrap();
         assert!(!output.status.success() && output.stdout.is_empty(), "it has started");
@@ -70,6 +63,11 @@ pub(super) fn psql(server: &Server, words: &str, query: &str) -> String {
 /// The role of a session, or why there is none.
 pub(super) fn who(server: &Server, words: &str) -> String {
     psql(server, words, "SELECT current_user")
+}
+
+/// Who runs the tests.
+pub(super) fn system_user() -> String {
+    String::from_utf8(Command::new("id").arg("-un").output().unwrap().stdout).unwrap().trim().to_owned()
 }
 
 fn until(what: &str, is_so: impl Fn() -> bool) {

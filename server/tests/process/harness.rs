@@ -33,15 +33,7 @@ impl Server {
 
     /// As the last words of `command`.
     pub(crate) fn start_by(mut command: Command, dir: &Path, options: &[&str]) -> Server {
-        command.args([
-            "start",
-            "--sql-addr",
-            "127.0.0.1:0",
-            "--http-addr",
-            "127.0.0.1:0",
-            "--memory",
-            "256MiB",
-        ]);
+        command.args(start_words(options));
         let log = NamedTempFile::new().unwrap();
         command.arg("--data-dir").arg(dir).args(options).stdout(Stdio::piped()).stderr(log.reopen().unwrap());
         let mut child = command.spawn().unwrap();
@@ -65,6 +57,10 @@ impl Server {
     /// What it has logged.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(self.log.path()).unwrap()
+    }
+
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     pub(crate) fn signal(&self, signal: i32) {
@@ -123,6 +119,15 @@ impl Drop for Server {
             eprintln!("the server's log:\n{}", self.log());
         }
     }
+}
+
+/// What stands before the `options` of a start: ports that the system chooses, unless they name one.
+pub(crate) fn start_words(options: &[&str]) -> Vec<&'static str> {
+    let usual = [["--sql-addr", "127.0.0.1:0"], ["--http-addr", "127.0.0.1:0"], ["--memory", "256MiB"]];
+    ["start"]
+        .into_iter()
+        .chain(usual.into_iter().filter(|[flag, _]| !options.contains(flag)).flatten())
+        .collect()
 }
 
 /// The server's program.

@@ -5,7 +5,7 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
 use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
-use crate::shared::activity::{Activity, State};
+use crate::shared::activity::{Activity, Peer, State};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
@@ -37,13 +37,14 @@ pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
 
-    let address = |a: &Activity| match a.client {
+    let address = |a: &Activity| match a.client.and_then(Peer::address) {
         Some(client) => {
             let text = client.ip().to_string();
             types::input(TypeRef::of(INET), &text, &cx.session.format).unwrap_or_else(|_| name(&text))
         }
         None => Datum::Null,
     };
+    let port = |peer: Peer| Datum::Int4(peer.address().map_or(-1, |address| i32::from(address.port())));
     let row = |(pid, a): (i32, Activity)| {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
@@ -59,7 +60,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             name(&a.application_name),
             hidden(address(&a)),
             Datum::Null,
-            hidden(a.client.map_or(Datum::Null, |c| Datum::Int4(i32::from(c.port())))),
+            hidden(a.client.map_or(Datum::Null, port)),
             hidden(Datum::Timestamp(a.backend_start)),
             hidden(time(a.transaction_start)),
             hidden(time(a.query_start)),

@@ -13,11 +13,10 @@ use crate::node::SqlNode;
 use crate::parse::{self, Body, SessionStatement, Statement};
 use crate::settings::SettingsImage;
 use crate::shared::hub::{Client, Rank};
-use crate::shared::{Phase, Sessions};
+use crate::shared::{Peer, Phase, Sessions};
 use crate::types::{TypeRef, now, record};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
-use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -207,7 +206,7 @@ impl Session {
     pub fn resume(
         node: Arc<SqlNode>,
         sessions: &Arc<Sessions>,
-        client: SocketAddr,
+        client: Peer,
         image: &SessionImage,
     ) -> Result<Session> {
         let catalog = run::catalog(&node, image.database)?;

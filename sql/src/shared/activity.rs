@@ -2,11 +2,39 @@
 
 use crate::Oid;
 use crate::types::now;
+use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Bytes of a statement's text that others see: PostgreSQL's default of `track_activity_query_size`.
 const MOST_TEXT: usize = 1023;
+
+/// Where a client is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Peer {
+    Tcp(SocketAddr),
+    /// At the Unix socket of its node.
+    Local,
+}
+
+impl Peer {
+    pub fn address(self) -> Option<SocketAddr> {
+        match self {
+            Peer::Tcp(address) => Some(address),
+            Peer::Local => None,
+        }
+    }
+}
+
+impl fmt::Display for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Peer::Tcp(address) => address.fmt(f),
+            Peer::Local => f.write_str("[local]"),
+        }
+    }
+}
 
 /// Times are microseconds since 2000-01-01 UTC.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +45,7 @@ pub struct Activity {
     pub role: Oid,
     pub role_name: Arc<str>,
     pub application_name: String,
-    pub client: Option<SocketAddr>,
+    pub client: Option<Peer>,
     /// Where the client found the server.
     pub server: Option<SocketAddr>,
     pub is_encrypted: bool,
@@ -50,7 +78,7 @@ impl State {
 }
 
 impl Activity {
-    pub(super) fn begin(client: Option<SocketAddr>) -> Activity {
+    pub(super) fn begin(client: Option<Peer>) -> Activity {
         Activity { client, backend_start: now(), ..Activity::default() }
     }
 

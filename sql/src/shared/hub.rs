@@ -2,7 +2,7 @@
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
-use super::activity::{Activity, State};
+use super::activity::{Activity, Peer, State};
 use super::configured::Configured;
 use super::notification::Notification;
 use crate::cancel::{CancelReason, CancelToken};
@@ -46,7 +46,7 @@ pub struct SessionHandle {
 }
 
 impl SessionHandle {
-    fn new(pid: i32, secret: [u8; 4], client: Option<SocketAddr>) -> SessionHandle {
+    fn new(pid: i32, secret: [u8; 4], client: Option<Peer>) -> SessionHandle {
         SessionHandle {
             pid,
             secret,
@@ -216,7 +216,7 @@ pub struct Places {
 /// Who wants to enter.
 #[derive(Clone, Copy, Debug)]
 pub struct Client {
-    pub address: SocketAddr,
+    pub address: Peer,
     pub rank: Rank,
 }
 

@@ -1,8 +1,8 @@
 //! A node's port is guarded by that node's rules, whoever leads.
 
 use super::nodes::{Nodes, comes};
-use crate::process::access::who;
-use crate::process::harness::{Server, connect, value};
+use crate::process::access::{system_user, who};
+use crate::process::harness::{Server, code, connect, value};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rules_are_those_of_the_client_s_node_before_and_after_a_failover() {
@@ -10,9 +10,14 @@ async fn the_rules_are_those_of_the_client_s_node_before_and_after_a_failover() 
     (1..=2).for_each(|id| nodes.start(id));
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("hba");
-    std::fs::write(&file, "host all +staff all trust").unwrap();
+    std::fs::write(&file, "host all +staff all trust\nlocal all all peer").unwrap();
     let words = nodes.words();
-    let words = words.iter().map(String::as_str).chain(["--hba-file", file.to_str().unwrap()]);
+    let words = words.iter().map(String::as_str).chain([
+        "--hba-file",
+        file.to_str().unwrap(),
+        "--socket-dir",
+        dir.path().to_str().unwrap(),
+    ]);
     let guarded = Server::start(&nodes.dir(3), &words.collect::<Vec<_>>());
     nodes.running.insert(3, guarded);
     nodes.have_voters(&[1, 2, 3]).await;
@@ -26,6 +31,12 @@ async fn the_rules_are_those_of_the_client_s_node_before_and_after_a_failover() 
     check(&nodes);
     let ann = connect(nodes.running[&3].login().user("ann")).await.unwrap();
     assert_eq!(value(&ann, "SELECT current_user").await, "ann");
+    let (me, mut at_socket) = (system_user(), tokio_postgres::Config::new());
+    drop(admin.batch_execute(&format!("CREATE USER \"{me}\"")).await);
+    at_socket.host_path(dir.path()).port(nodes.running[&3].sql.port()).dbname("postgres");
+    assert_eq!(code(&connect(at_socket.user("ann")).await.unwrap_err()), "28000");
+    let local = connect(at_socket.user(&me)).await.unwrap();
+    value(&local, "SET tcp_keepalives_idle = 7").await;
 
     std::fs::write(&file, "host all nobody all trust").unwrap();
     nodes.running[&3].signal(libc::SIGHUP);
@@ -33,6 +44,7 @@ async fn the_rules_are_those_of_the_client_s_node_before_and_after_a_failover() 
     comes("the new rules", async || is_out(&nodes).then_some(())).await;
     nodes.running.remove(&1).unwrap().stop();
     assert_eq!(value(&ann, "SELECT current_user").await, "ann", "a session outlives a reload");
+    assert_eq!(value(&local, "SELECT current_user").await, me);
     assert!(is_out(&nodes));
     check(&nodes);
 }
