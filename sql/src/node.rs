@@ -21,6 +21,7 @@ use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
 use crate::pgcatalog::CatalogShelf;
 use crate::plan::Bodies;
 use crate::resources::Engine;
+use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::{Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Xids};
 use crate::statistics::StatisticsStore;
@@ -42,6 +43,7 @@ pub struct SqlOptions {
     /// Where the storage says what its readers must know.
     pub requirements: Arc<dyn Requirements>,
     pub cluster: Arc<dyn Cluster>,
+    pub backups: MaybeBackups,
 }
 
 pub struct SqlNode {

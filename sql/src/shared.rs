@@ -3,9 +3,10 @@
 //! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
-//! - `cluster`: the other nodes. `configured`: this one's configuration.
+//! - `cluster`: the other nodes. `configured`: this one's configuration. `backups`: copies elsewhere.
 
 pub mod activity;
+pub mod backups;
 mod cluster;
 mod configured;
 pub(crate) mod counter;

@@ -38,7 +38,13 @@ pub(crate) fn store_with(disk: SimVfs, engine: Arc<AnyEngine>) -> cluster::Leade
 }
 
 pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
-    SqlOptions { memory_bytes: 1 << 30, limit_bytes: 2 << 30, requirements: Arc::new(()), cluster }
+    SqlOptions {
+        memory_bytes: 1 << 30,
+        limit_bytes: 2 << 30,
+        requirements: Arc::new(()),
+        cluster,
+        backups: None,
+    }
 }
 
 pub(crate) fn sessions() -> Arc<Sessions> {

@@ -32,6 +32,7 @@ pub(super) fn sql_options(node: &Node) -> SqlOptions {
         limit_bytes: node.budget.all,
         requirements: view.clone(),
         cluster: view,
+        backups: None,
     }
 }
 

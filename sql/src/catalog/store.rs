@@ -8,6 +8,7 @@
 //! | sequence | `table prefix (sid 3, index 0) · state u32`, of temporary ones sid 2³² + 3 | last value i64 little-endian, is_called u8 |
 //! | statistics | `table prefix (sid 5, index 0) · table oid u32` | see `statistics::store` |
 //! | prepared transaction | `table prefix (sid 6, index 0) · gid text · part u32` | see `shared::prepared` |
+//! | backups taken, and their schedules | `table prefix (sid 7) · …` | see `backup::state` |
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |

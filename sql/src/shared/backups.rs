@@ -1,0 +1,151 @@
+//! What SQL asks of backups. The server implements it with the crate `backup`.
+//!
+//! Dropping a future gives its work up. Rights are the caller's business.
+
+use crate::{Oid, Result};
+use futures::future::BoxFuture;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::Ts;
+use storage::engine::Span;
+use txn::{KvBlock, ReadView};
+
+pub trait Backups: Send + Sync {
+    /// Ends when the backup is complete at its place.
+    fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>>;
+    /// Finds what holds the state at `moment`.
+    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn Image>>>;
+    /// Tries the place, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the place has one.
+    fn add_schedule(&self, schedule: Schedule) -> BoxFuture<'_, Result<()>>;
+    /// `false`: there is none with this id.
+    fn steer_schedule(&self, id: Oid, how: Steer) -> BoxFuture<'_, Result<bool>>;
+    fn schedules(&self) -> Vec<ScheduleRow>;
+    /// The backups that are running.
+    fn progress(&self) -> Vec<ProgressRow>;
+}
+
+impl Debug for dyn Backups {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Backups")
+    }
+}
+
+/// Where backups lie, as the user wrote it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// An absolute path, or the URL of an object store. It holds no secret.
+    pub location: String,
+    /// A file of the server's machine.
+    pub passphrase_file: Option<String>,
+}
+
+pub struct BackupOrder {
+    pub place: Place,
+    /// Only what has changed since the last backup of the same scope that went to this place.
+    pub incremental: bool,
+    /// Pinned. The backup holds what it shows.
+    pub view: ReadView,
+    /// `None`: everything.
+    pub database: Option<DatabaseScope>,
+    /// Of the session that waits.
+    pub pid: i32,
+}
+
+/// One database.
+pub struct DatabaseScope {
+    pub oid: Oid,
+    pub name: String,
+    /// All keys that restoring it reads, in any order.
+    pub spans: Vec<Span>,
+}
+
+/// A backup that is complete.
+#[derive(Clone, Debug)]
+pub struct Taken {
+    pub id: String,
+    pub incremental: bool,
+    pub ts: Ts,
+    /// Rows and index entries that were written.
+    pub entries: u64,
+    pub bytes: u64,
+}
+
+/// Which state to restore. Without `at` and `backup`: the newest one there is.
+#[derive(Clone, Debug, Default)]
+pub struct Moment {
+    /// Commits up to and with this timestamp count.
+    pub at: Option<Ts>,
+    /// The id of the backup to begin with. Without `at`: just that backup.
+    pub backup: Option<String>,
+    /// The name of the database that is wanted: backups of only that one serve too.
+    pub database: String,
+}
+
+/// All keys of a cluster, or of a `DatabaseScope`, at one moment.
+pub trait Image: Send + Sync {
+    fn ts(&self) -> Ts;
+    /// Keys ascending. Fetches only the files that hold some of the span.
+    fn scan(&self, span: Span) -> Box<dyn ImageScan>;
+}
+
+pub trait ImageScan: Send {
+    /// Replaces `out` by the next keys with their rows; `false`: there are no more.
+    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>>;
+}
+
+/// Backups of everything, again and again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    /// Among the ids of jobs.
+    pub id: Oid,
+    pub name: String,
+    pub place: Place,
+    pub every: Duration,
+    /// The backups in between are incremental.
+    pub full_every: Duration,
+    /// How far back a restore can go. What that does not need is removed.
+    pub keep: Duration,
+    /// Whether commits go to the place too, for a restore to any second.
+    pub archive: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Steer {
+    /// No more backups begin. The archive goes on.
+    Pause,
+    Resume,
+    /// What is at the place stays there.
+    Remove,
+}
+
+#[derive(Clone, Debug)]
+pub struct ScheduleRow {
+    pub schedule: Schedule,
+    pub paused: bool,
+    pub last_backup: Option<Ts>,
+    pub last_full_backup: Option<Ts>,
+    /// All commits up to here are at the place.
+    pub archived_until: Option<Ts>,
+    /// Why the last backup, or the last turn of the archive, has failed.
+    pub error: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ProgressRow {
+    /// The session that waits, or the schedule.
+    pub pid: Option<i32>,
+    pub schedule: Option<Oid>,
+    pub location: String,
+    pub database: Option<String>,
+    pub incremental: bool,
+    /// Its snapshot: garbage collection does not pass it.
+    pub ts: Ts,
+    pub entries_read: u64,
+    pub bytes_written: u64,
+    /// An estimate, from 0 to 1.
+    pub fraction_done: f64,
+}
+
+/// `None` where no backups are to be had: on a follower, and over a bare store.
+pub type MaybeBackups = Option<Arc<dyn Backups>>;
