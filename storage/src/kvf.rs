@@ -1,5 +1,5 @@
 //! The sorted export file: keys in order with their values, checked block by block, the same for every engine.
-//! Snapshots arrive in such files; bulk loads are staged files of the engine itself.
+//! Snapshots arrive in such files and backups are made of them; bulk loads are staged files of the engine itself.
 //!
 //! | part | bytes | meaning |
 //! |---|---|---|

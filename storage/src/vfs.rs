@@ -1,7 +1,7 @@
 //! The door to files: everything but RocksDB's own access goes through [`Vfs`].
 //!
 //! `real` is the operating system; `sim` keeps files in memory and loses, tears and refuses what a
-//! real disk may lose, tear and refuse, repeatable from a seed.
+//! real disk may lose, tear and refuse, repeatable from a seed. `memory` is one file on its way to or from elsewhere.
 //!
 //! What callers may rely on, in both:
 //! 1. Written bytes are durable after [`VfsFile::sync_data`] returned `Ok`, nothing before.
@@ -9,6 +9,7 @@
 //! 3. After a failed `sync_data` nothing is known about the file's unsynced bytes, and a later
 //!    success says nothing about them: the caller must give up, not try again.
 
+mod memory;
 mod real;
 mod sim;
 
@@ -16,6 +17,7 @@ use std::path::Path;
 
 use crate::{Error, Result};
 
+pub use memory::MemoryFile;
 pub use real::RealVfs;
 pub use sim::{FaultCounts, Faults, SimVfs};
 

@@ -33,6 +33,12 @@ impl TxnDb {
         Err(Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
     }
 
+    /// A sealed timestamp above every one given out before, which tells the time. May wait for the log.
+    pub async fn now(&self) -> Result<Ts> {
+        self.keep_time().await;
+        self.backend.next_ts()
+    }
+
     /// Before a commit takes its timestamp: one from before a pause would show it to readers of moments when it had not
     /// happened.
     pub(crate) async fn keep_time(&self) {

@@ -120,15 +120,21 @@ impl TxnDb {
             (safe.map_or(history.stored, |safe| safe.max(history.stored)), history.stored)
         };
         if safe > stored {
-            // Readers test the floor after they have read: it must rise before versions can go.
-            self.participant.raise_gc_floor(safe);
-            let mut pipeline = Pipeline::new(self.clone());
-            pipeline.send(record(safe)).await?;
-            pipeline.drain().await?;
-            self.backend.engine().set_gc_safe_point(safe);
-            self.gc.lock().stored = safe;
+            self.forget_before(safe).await?;
         }
         Ok(safe)
+    }
+
+    /// Raises the safe point, whoever reads.
+    pub async fn forget_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
+        // Readers test the floor after they have read: it must rise before versions can go.
+        self.participant.raise_gc_floor(safe);
+        let mut pipeline = Pipeline::new(self.clone());
+        pipeline.send(record(safe)).await?;
+        pipeline.drain().await?;
+        self.backend.engine().set_gc_safe_point(safe);
+        self.gc.lock().stored = safe;
+        Ok(())
     }
 
     /// How long old versions are kept.

@@ -20,6 +20,7 @@
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A
 //! transaction can leave its session and survive a restart (`prepared`); what it has read stays `reserved`.
 //! A node that does not lead reads as a `replica`. Who reads the past needs timestamps that tell the time (`clock`).
+//! Backups take versions out and put them in as they are stored (`export`), and follow the commits by a `feed`.
 //!
 //! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle
 //! and nowhere else; a reader raises the high-water mark, then looks at the commits under way, then
@@ -37,6 +38,8 @@ mod db;
 mod departures;
 mod detach;
 mod error;
+mod export;
+mod feed;
 mod gc;
 mod key;
 mod large;
@@ -70,6 +73,8 @@ pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::ToTheEnd;
 pub use error::{DeadlockEdge, Error, Result};
+pub use export::{Export, lasting};
+pub use feed::{Feed, Window};
 pub use key::Key;
 pub use lock::object::LockObject;
 pub use lock::table::{LockEntry, LockedThing};

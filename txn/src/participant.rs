@@ -26,6 +26,7 @@ use storage::Ts;
 use storage::engine::{Op, RangeId, Space, Span, WriteBatch};
 use storage::mvcc;
 
+use crate::feed::Taps;
 use crate::gc::CoveredKeys;
 use crate::key::{self, Coverage, LOCAL_BYTE};
 use crate::large::{LargeTxns, record};
@@ -61,6 +62,7 @@ pub struct Participant {
     pub(crate) locks: LockTable,
     pub(crate) large: LargeTxns,
     pub(crate) covered: CoveredKeys,
+    pub(crate) taps: Taps,
     pub(crate) memory: Arc<Memory>,
     /// One large transaction commits at a time.
     pub(crate) large_commit: tokio::sync::Mutex<()>,
@@ -85,6 +87,7 @@ impl Participant {
             locks: LockTable::new(),
             large: LargeTxns::default(),
             covered: CoveredKeys::default(),
+            taps: Taps::default(),
             memory: Memory::new(limits),
             large_commit: tokio::sync::Mutex::default(),
             metrics: Metrics::default(),
@@ -137,6 +140,8 @@ impl Participant {
 
     /// The engine holds `batch`: makes it visible to readers here, before its proposer is woken.
     pub(crate) fn on_applied(&self, batch: &WriteBatch) {
+        // First: who has waited for a commit finds it in the feed.
+        self.taps.applied(batch);
         let small = batch.len() <= CACHED_BATCH;
         let mut ended: Vec<Arc<CommitSlot>> = Vec::new();
         let mut newest = Ts::ZERO;
@@ -226,6 +231,7 @@ impl Participant {
         let (key, _) = mvcc::split(key).ok()?;
         let large = self.large.find(record::owner(RANGE, key)?)?;
         let record = record::read(mvcc::read_version(value).ok()?.row?).ok()?;
+        self.taps.bypassed(&large.spans(), record.ts);
         self.large.commit_applied(large.id, record.ts, |spans| {
             match self.planted.has(Bug::LargeKeepsCache) {
                 true => {

@@ -1,6 +1,8 @@
 //! Reading a sorted export file: no byte is answered before its block's checksum was checked.
 
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -20,7 +22,7 @@ struct BlockPlace {
 
 /// An open file with its index in memory.
 pub struct KvfReader {
-    file: Box<dyn VfsFile>,
+    file: Arc<dyn VfsFile>,
     path: PathBuf,
     index: Vec<BlockPlace>,
     summary: KvfSummary,
@@ -39,7 +41,11 @@ struct Footer {
 impl KvfReader {
     /// Opens a finished file and checks header, footer and index.
     pub fn open(vfs: &dyn Vfs, path: &Path) -> Result<KvfReader> {
-        let file = vfs.open(path)?;
+        KvfReader::over(vfs.open(path)?.into(), path)
+    }
+
+    /// As `open`, for a file that is open; errors call it `path`.
+    pub fn over(file: Arc<dyn VfsFile>, path: &Path) -> Result<KvfReader> {
         let bytes = file.len()?;
         let versions = None;
         let summary = KvfSummary { entries: 0, bytes, versions };
@@ -58,8 +64,8 @@ impl KvfReader {
     }
 
     /// A cursor in front of the first entry.
-    pub fn cursor(&self) -> KvfCursor<'_> {
-        KvfCursor { reader: self, block: vec![], at: 0, left: 0, next_block: 0, key: vec![], value: (0, 0) }
+    pub fn cursor(&self) -> KvfCursor<&KvfReader> {
+        KvfCursor::new(self)
     }
 
     fn check_header(&self) -> Result<()> {
@@ -158,8 +164,8 @@ fn parse_index(mut rest: &[u8]) -> Option<Vec<BlockPlace>> {
 }
 
 /// Walks the entries in order. `key` and `value` are valid after a call that answered `true`.
-pub struct KvfCursor<'r> {
-    reader: &'r KvfReader,
+pub struct KvfCursor<R> {
+    reader: R,
     block: Vec<u8>,
     /// Offset in `block` of the next entry.
     at: usize,
@@ -170,7 +176,12 @@ pub struct KvfCursor<'r> {
     value: (usize, usize),
 }
 
-impl KvfCursor<'_> {
+impl<R: Deref<Target = KvfReader>> KvfCursor<R> {
+    /// In front of the first entry.
+    pub fn new(reader: R) -> KvfCursor<R> {
+        KvfCursor { reader, block: vec![], at: 0, left: 0, next_block: 0, key: vec![], value: (0, 0) }
+    }
+
     /// Moves to the next entry; `false` at the end.
     pub fn advance(&mut self) -> Result<bool> {
         while self.left == 0 {

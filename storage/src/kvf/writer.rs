@@ -1,6 +1,7 @@
 //! Writing a sorted export file.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -15,7 +16,7 @@ const WRITE_BYTES: usize = 1 << 20;
 
 /// Writes one file; without `finish` the file stays unreadable.
 pub struct KvfWriter {
-    file: Box<dyn VfsFile>,
+    file: Arc<dyn VfsFile>,
     path: PathBuf,
     /// Bytes not written yet; they belong at `written`.
     pending: Vec<u8>,
@@ -34,11 +35,16 @@ pub struct KvfWriter {
 impl KvfWriter {
     /// Creates (or empties) the file.
     pub fn create(vfs: &dyn Vfs, path: &Path) -> Result<KvfWriter> {
+        Ok(KvfWriter::over(vfs.create(path)?.into(), path))
+    }
+
+    /// Writes to an empty file that is open.
+    pub fn over(file: Arc<dyn VfsFile>, path: &Path) -> KvfWriter {
         let mut pending = MAGIC.to_vec();
         pending.extend_from_slice(&VERSION.to_le_bytes());
         debug_assert_eq!(pending.len(), HEADER);
-        Ok(KvfWriter {
-            file: vfs.create(path)?,
+        KvfWriter {
+            file,
             path: path.to_owned(),
             pending,
             written: 0,
@@ -51,7 +57,7 @@ impl KvfWriter {
             entries: 0,
             least: Ts::MAX,
             greatest: Ts::ZERO,
-        })
+        }
     }
 
     /// Adds an entry. Its key must lie above the one before.

@@ -1,0 +1,121 @@
+//! Versions as they are stored (`storage::mvcc`), on their way out of the store and into a new one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::executor::block_on;
+use storage::Ts;
+use storage::engine::{Direction, Fill, Iter as _, ReadMode, Snapshot as _, Space, Span};
+use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
+use storage::mvcc;
+
+use crate::cursor::engine_span;
+use crate::large::files::Files;
+use crate::pins::Pin;
+use crate::{Error, Result, TxnDb, key};
+
+/// Versions that are looked at under one snapshot of the engine: holding it for long would pin files.
+const LOOK_AT: usize = 100_000;
+/// Pause between two looks at large transactions that are being resolved.
+const RESOLVE_POLL: Duration = Duration::from_millis(20);
+
+/// The keys of all tables that outlast their session.
+pub fn lasting() -> Span {
+    let mut hi = table_prefix(UNLOGGED_SIDS, 0);
+    // It ends with the index number 0, one byte.
+    hi.pop();
+    Span { lo: vec![TABLE_BYTE], hi }
+}
+
+/// The store when all commits up to a timestamp lie in the engine's data space, and no others at or below it. It holds
+/// garbage collection there until it is dropped.
+pub struct Export {
+    db: Arc<TxnDb>,
+    pin: Pin,
+}
+
+impl TxnDb {
+    /// Waits for the commits under way up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
+    pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
+        let pin = self.pins.pin(ts);
+        self.view(ts).scan(lasting(), Direction::Forward).fence().await;
+        while !self.participant.large.unresolved(ts).is_empty() {
+            self.check_age(ts)?;
+            self.backend.pause(RESOLVE_POLL).await;
+        }
+        self.check_age(ts)?;
+        Ok(Export { db: self.clone(), pin })
+    }
+
+    /// Adds versions to a store of one range that nobody uses yet; its oracle must be above them. Blocks.
+    pub fn import(self: &Arc<Self>, fill: Fill<'_>) -> Result<()> {
+        let (route, _) = self.backend.first_part(&lasting())?;
+        let mut file = Files::new(self, Space::Data);
+        file.write(fill)?;
+        match block_on(file.load(route, None))? {
+            true => Ok(()),
+            false => Err(Error::Cluster(Box::new(cluster::ProposeError::RangeChanged))),
+        }
+    }
+}
+
+impl Export {
+    pub fn ts(&self) -> Ts {
+        self.pin.ts()
+    }
+
+    /// Shows of each key that has a row the newest version, engine keys ascending. Blocks.
+    pub fn rows<E: From<Error>>(
+        &self,
+        span: &Span,
+        mut show: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut decided = Vec::new();
+        self.walk(span, self.ts(), |key, (user, _), value| {
+            if decided == user {
+                return Ok(());
+            }
+            user.clone_into(&mut decided);
+            let is_row = mvcc::read_version(value).map_err(Error::from)?.row.is_some();
+            if is_row { show(key, value) } else { Ok(()) }
+        })
+    }
+
+    /// Shows every version above `after`, delete markers too.
+    pub(crate) fn changes<E: From<Error>>(
+        &self,
+        span: &Span,
+        after: Ts,
+        mut show: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.walk(span, after, |key, (_, ts), value| if ts > after { show(key, value) } else { Ok(()) })
+    }
+
+    /// Every version up to the timestamp; fails if the safe point has passed `needed`.
+    fn walk<E: From<Error>>(
+        &self,
+        span: &Span,
+        needed: Ts,
+        mut show: impl FnMut(&[u8], (&[u8], Ts), &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let (bounds, mut next) = (engine_span(span), Some(span.lo.clone()));
+        while let Some(from) = next {
+            let iter = self.db.backend.snapshot().iter(Space::Data, &bounds, ReadMode::Block);
+            let mut iter = iter.map_err(Error::from)?;
+            let mut valid = iter.seek_ge(&from).map_err(Error::from)?;
+            for _ in 0..LOOK_AT {
+                if !valid {
+                    break;
+                }
+                let (user, ts) = mvcc::split(iter.key()).map_err(Error::from)?;
+                if ts <= self.ts() && key::contains(span, user) {
+                    show(iter.key(), (user, ts), iter.value())?;
+                }
+                valid = iter.next().map_err(Error::from)?;
+            }
+            self.db.check_age(needed)?;
+            next = valid.then(|| iter.key().to_vec());
+        }
+        Ok(())
+    }
+}
