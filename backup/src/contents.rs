@@ -1,0 +1,107 @@
+//! What a repository holds: its manifests, and the names in its archive.
+
+use std::collections::BTreeMap;
+
+use storage::Ts;
+
+use crate::archive::{ARCHIVE, SegmentFile, Stint};
+use crate::manifest::MANIFESTS;
+use crate::store::Listed;
+use crate::{BackupId, Error, Manifest, Repository, Result, Work};
+
+/// See the module.
+#[derive(Default)]
+pub struct Contents {
+    /// Oldest first.
+    pub backups: Vec<Manifest>,
+    /// Why manifests could not be read.
+    pub unreadable: Vec<Error>,
+    /// By start. Each has a segment.
+    pub(crate) stints: BTreeMap<Ts, Written>,
+    /// All files of the archive, whether they count or not.
+    pub(crate) archive: Vec<Listed>,
+}
+
+/// A stint with its complete segments.
+pub(crate) struct Written {
+    pub(crate) stint: Stint,
+    /// By their last files, ascending.
+    pub(crate) segments: Vec<(SegmentFile, u64)>,
+    /// The spans of timestamps `(from, to]` that they cover, ascending, with gaps between.
+    pub(crate) runs: Vec<(Ts, Ts)>,
+}
+
+impl Contents {
+    pub fn read(work: &Work, repository: &Repository) -> Result<Contents> {
+        let mut contents = Contents::default();
+        let listed = repository.store.list(work, MANIFESTS)?;
+        let is_manifest =
+            |file: &&Listed| file.name.split_once('/').and_then(|(_, id)| BackupId::parse(id)).is_some();
+        let files: Vec<_> =
+            listed.iter().filter(is_manifest).map(|file| (&file.name[..], file.bytes)).collect();
+        repository.get_each(work, &files, |name, body| {
+            match body.and_then(|body| manifest(repository, name, &body)) {
+                Ok(manifest) => contents.backups.push(manifest),
+                // Pruned since it was listed.
+                Err(Error::Missing { .. }) => {}
+                Err(error) => contents.unreadable.push(error),
+            }
+            Ok(())
+        })?;
+        contents.backups.sort_by_key(|backup| backup.ts);
+        contents.add_archive(repository.store.list(work, ARCHIVE)?);
+        Ok(contents)
+    }
+
+    pub(crate) fn add_archive(&mut self, archive: Vec<Listed>) {
+        let parsed = archive.iter().filter_map(|file| Some((SegmentFile::parse(&file.name)?, file.bytes)));
+        let mut segments: Vec<_> = parsed.filter(|(file, _)| file.is_last).collect();
+        segments.sort_unstable();
+        for (file, bytes) in segments {
+            let empty = || Written { stint: file.stint, segments: vec![], runs: vec![] };
+            let written = self.stints.entry(file.stint.start).or_insert_with(empty);
+            written.segments.push((file, bytes));
+            let mut from = file.from;
+            while let Some((before, _)) = written.runs.pop_if(|(_, to)| *to >= from) {
+                from = from.min(before);
+            }
+            written.runs.push((from, file.to));
+        }
+        self.archive = archive;
+    }
+
+    pub fn archive_bytes(&self) -> u64 {
+        self.archive.iter().map(|file| file.bytes).sum()
+    }
+
+    pub(crate) fn backup(&self, id: &BackupId) -> Option<&Manifest> {
+        self.backups.iter().find(|backup| backup.id == *id)
+    }
+
+    /// A backup with all that it is laid over, the full one first.
+    pub(crate) fn chain(&self, backup: &Manifest) -> Result<Vec<Manifest>> {
+        let mut chain = vec![backup.clone()];
+        while let Some(Manifest { parent: Some(id), ts, .. }) = chain.last() {
+            let parent =
+                self.backup(id).filter(|parent| parent.ts <= *ts && chain.len() <= self.backups.len());
+            let what = || format!("{} needs it, and it is missing or cannot be read", backup.id);
+            chain.push(
+                parent.ok_or_else(|| Error::Damaged { file: id.manifest_file(), what: what() })?.clone(),
+            );
+        }
+        chain.reverse();
+        Ok(chain)
+    }
+}
+
+impl Written {
+    pub(crate) fn end(&self) -> Ts {
+        self.runs.last().map_or(self.stint.from, |(_, to)| *to)
+    }
+}
+
+pub(crate) fn manifest(repository: &Repository, name: &str, body: &[u8]) -> Result<Manifest> {
+    let read: Manifest = serde_json::from_slice(body).map_err(|error| repository.damaged(name, error))?;
+    let is_sound = read.id.manifest_file() == name && !read.parts.is_empty();
+    if is_sound { Ok(read) } else { Err(repository.damaged(name, "it is not of this backup")) }
+}

@@ -1,0 +1,33 @@
+//! What can go wrong with a backup. Messages name the file or the location.
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// What was asked for cannot be meant: a location, a passphrase that does not fit, a moment that no file holds.
+    #[error("{0}")]
+    Wrong(String),
+    /// A schedule's name or location is another one's.
+    #[error("{0}")]
+    Taken(String),
+    /// The object store has refused, or cannot be reached.
+    #[error("could not {op} \"{file}\": {source}")]
+    Store { op: &'static str, file: String, source: Box<object_store::Error> },
+    #[error("backup file \"{file}\" is missing")]
+    Missing { file: String },
+    #[error("backup file \"{file}\" is damaged: {what}")]
+    Damaged { file: String, what: String },
+    #[error("backup file \"{file}\" was written by a newer version of phantomdb: it has {what}")]
+    Newer { file: String, what: String },
+    /// Nobody waits for the work any more.
+    #[error("the backup was given up")]
+    GivenUp,
+    #[error(transparent)]
+    Txn(#[from] txn::Error),
+    #[error(transparent)]
+    Storage(#[from] storage::Error),
+}
+
+pub(crate) fn wrong<T>(message: impl Into<String>) -> Result<T> {
+    Err(Error::Wrong(message.into()))
+}

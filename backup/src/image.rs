@@ -1,0 +1,147 @@
+//! The rows of one moment, read from the files of its plan: the backups (`stored`) and the archive's segments (`runs`), laid
+//! over each other (`merge`).
+
+mod merge;
+mod runs;
+mod stored;
+
+use std::cmp::Reverse;
+use std::path::Path;
+use std::sync::Arc;
+
+use storage::engine::Span;
+use storage::{Ts, mvcc};
+use txn::TxnDb;
+
+use crate::{Plan, Repository, Result, Work, take};
+use merge::{Layer, Overlay};
+use runs::Runs;
+use stored::Stored;
+
+/// Bytes of one file of the engine that `load` writes.
+const LOAD_BYTES: usize = 128 << 20;
+
+/// The records by which the layer above gives a span of keys up. The span is erased later, which leaves no version in the
+/// archive: what it held then is no part of an image.
+pub struct GivenUp {
+    pub records: Span,
+    /// The span that a key and its row name.
+    pub read: fn(&[u8], &[u8]) -> storage::Result<Span>,
+}
+
+/// See the module.
+pub struct Image {
+    ts: Ts,
+    backups: Vec<Arc<Stored>>,
+    runs: Runs,
+    /// With the timestamp of its record; the last keys first.
+    given_up: Vec<(Span, Ts)>,
+}
+
+/// The keys of a span that have a row, ascending.
+pub struct Rows {
+    versions: Box<dyn Layer>,
+    span: Span,
+    /// Spans given up that the keys have not come to, the next one last; and those that they lie in.
+    ahead: Vec<(Span, Ts)>,
+    around: Vec<(Span, Ts)>,
+}
+
+impl Image {
+    /// Fetches the segments, and sorts them in `scratch`.
+    pub fn open(
+        work: &Work,
+        repository: Arc<Repository>,
+        plan: Plan,
+        given_up: &GivenUp,
+        scratch: &Path,
+    ) -> Result<Image> {
+        plan.backups.iter().try_for_each(|backup| take::check_files(work, &repository, backup))?;
+        let backups =
+            plan.backups.into_iter().map(|backup| Stored::new(repository.clone(), backup)).collect();
+        let base = Image { ts: plan.ts, backups, runs: Runs::default(), given_up: vec![] };
+        let mut spans = vec![];
+        let mut note = |key: &[u8], value: &[u8]| {
+            let (user, ts) = mvcc::split(key)?;
+            if let Some(row) = mvcc::read_version(value)?.row.filter(|_| contains(&given_up.records, user)) {
+                spans.push(((given_up.read)(user, row)?, ts));
+            }
+            Ok(())
+        };
+        let mut records = base.rows(given_up.records.clone());
+        while records.advance(work)? {
+            note(records.versions.key(), records.versions.value())?;
+        }
+        let runs = Runs::gather(work, &repository, &plan.changes, scratch, note)?;
+        spans.sort_by_key(|(span, _)| Reverse(span.lo.clone()));
+        Ok(Image { runs, given_up: spans, ..base })
+    }
+
+    pub fn ts(&self) -> Ts {
+        self.ts
+    }
+
+    pub fn rows(&self, span: Span) -> Rows {
+        let layers = self.backups.iter().map(|backup| backup.read(&span)).chain(self.runs.read(&span));
+        let versions = layers.reduce(Overlay::of).expect("a plan has a backup");
+        let touches = |(gone, _): &&(Span, Ts)| contains(gone, &span.lo) || contains(&span, &gone.lo);
+        Rows {
+            ahead: self.given_up.iter().filter(touches).cloned().collect(),
+            around: vec![],
+            versions,
+            span,
+        }
+    }
+
+    /// Puts all rows into a new store whose oracle is above `ts`; nobody can look back behind that. Answers how many.
+    pub fn load(&self, work: &Work, db: &Arc<TxnDb>) -> Result<u64> {
+        let (mut rows, mut count) = (self.rows(txn::lasting()), 0);
+        let mut more = rows.advance(work);
+        while matches!(more, Ok(true)) {
+            db.import(&mut |file| {
+                let mut bytes = 0;
+                while matches!(more, Ok(true)) && bytes < LOAD_BYTES {
+                    let (key, value) = (rows.versions.key(), rows.versions.value());
+                    file.add(key, value)?;
+                    (bytes, count) = (bytes + key.len() + value.len(), count + 1);
+                    more = rows.advance(work);
+                }
+                Ok(())
+            })?;
+        }
+        more?;
+        work.wait(async { Ok(db.forget_before(self.ts).await?) })?;
+        Ok(count)
+    }
+}
+
+impl Rows {
+    /// Moves to the next row; `false` at the end.
+    pub fn advance(&mut self, work: &Work) -> Result<bool> {
+        while self.versions.advance(work)? {
+            let (user, ts) = mvcc::split(self.versions.key())?;
+            if !self.span.hi.is_empty() && user >= &self.span.hi[..] {
+                break;
+            }
+            while let Some(begun) = self.ahead.pop_if(|(gone, _)| &gone.lo[..] <= user) {
+                self.around.push(begun);
+            }
+            self.around.retain(|(gone, _)| contains(gone, user));
+            let is_gone = user < &self.span.lo[..] || self.around.iter().any(|(_, since)| ts <= *since);
+            if !is_gone && mvcc::read_version(self.versions.value())?.row.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The key and the row that `advance` has come to.
+    pub fn current(&self) -> Result<(&[u8], &[u8])> {
+        let row = mvcc::read_version(self.versions.value())?.row;
+        Ok((merge::user(self.versions.key()), row.unwrap_or_default()))
+    }
+}
+
+fn contains(span: &Span, key: &[u8]) -> bool {
+    key >= &span.lo[..] && (span.hi.is_empty() || key < &span.hi[..])
+}

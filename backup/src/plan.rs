@@ -1,0 +1,217 @@
+//! Which files hold the state of one moment: a chain of backups, and the segments that lead on from the last of them.
+//!
+//! A history is a stint with its ancestors (`archive`). A backup belongs to it if it was taken in one of these stints and
+//! the next one remembered it, or a later backup. Nothing here reads a file.
+
+use storage::Ts;
+
+use crate::archive::SegmentFile;
+use crate::contents::Written;
+use crate::error::wrong;
+use crate::take::parts::FILE_BYTES;
+use crate::{BackupId, Contents, Error, Manifest, Result, time};
+
+/// Spans of time that a message lists.
+const MOST_TOLD: usize = 5;
+
+/// Without `at` and `backup`: the newest state that there is.
+#[derive(Clone, Debug, Default)]
+pub struct Moment {
+    pub at: Option<Ts>,
+    /// The backup to begin with. Without `at`: that one alone.
+    pub backup: Option<BackupId>,
+    /// Backups of only the database with this name serve too.
+    pub database: Option<String>,
+}
+
+#[derive(Debug)]
+pub struct Plan {
+    pub ts: Ts,
+    /// The full one first; never empty.
+    pub backups: Vec<Manifest>,
+    pub(crate) changes: Vec<Changes>,
+}
+
+/// A file of the archive, and which of its versions count: those above `from` and up to `to`.
+#[derive(Debug)]
+pub(crate) struct Changes {
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+    pub(crate) from: Ts,
+    pub(crate) to: Ts,
+}
+
+/// The oldest stint first.
+struct History<'c>(Vec<&'c Written>);
+
+impl<'c> History<'c> {
+    fn last(&self) -> &'c Written {
+        self.0.last().expect("a history has a stint")
+    }
+
+    /// Each stint with the next one.
+    fn steps(&self) -> impl Iterator<Item = (&'c Written, Option<&'c Written>)> {
+        self.0.iter().enumerate().map(|(at, written)| (*written, self.0.get(at + 1).copied()))
+    }
+
+    fn has(&self, backup: &Manifest) -> bool {
+        backup.database.is_none()
+            && self.steps().any(|(own, next)| {
+                let is_remembered = next.is_none_or(|next| Some(backup.ts) <= next.stint.base);
+                own.stint.base == Some(backup.ts)
+                    || (backup.stint == Some(own.stint.start.0) && is_remembered)
+            })
+    }
+
+    /// The stints that lead on from `ts` without a gap, each with the span `(from, to]` that counts.
+    fn from(&self, mut ts: Ts) -> Vec<(&'c Written, Ts, Ts)> {
+        let mut way = vec![];
+        for (own, next) in self.steps() {
+            let end = next.map_or(Ts::MAX, |next| next.stint.from);
+            if let Some((_, to)) = own.runs.iter().find(|(from, to)| *from <= ts && ts < end.min(*to)) {
+                way.push((own, ts, end.min(*to)));
+                ts = end.min(*to);
+            }
+            if ts < end {
+                break;
+            }
+        }
+        way
+    }
+
+    fn reach(&self, backup: &Manifest) -> Ts {
+        self.from(backup.ts).last().map_or(backup.ts, |(_, _, to)| *to)
+    }
+
+    fn changes(&self, after: Ts, until: Ts) -> Vec<Changes> {
+        let mut changes = vec![];
+        for (written, from, to) in self.from(after).into_iter().filter(|(_, from, _)| *from < until) {
+            let to = to.min(until);
+            for (last, bytes) in written.segments.iter().filter(|(last, _)| last.to > from && last.from < to)
+            {
+                let before = (0..last.number)
+                    .map(|number| (SegmentFile { number, is_last: false, ..*last }, FILE_BYTES));
+                let files = before.chain([(*last, *bytes)]);
+                changes.extend(files.map(|(file, bytes)| Changes { name: file.name(), bytes, from, to }));
+            }
+        }
+        changes
+    }
+}
+
+impl Contents {
+    pub fn plan(&self, moment: &Moment) -> Result<Plan> {
+        let serves = |backup: &&Manifest| backup.database.is_none() || backup.database == moment.database;
+        let backups: Vec<&Manifest> = match &moment.backup {
+            None => self.backups.iter().filter(serves).collect(),
+            Some(id) => vec![self.named(id, serves)?],
+        };
+        let Some(newest) = backups.last() else {
+            return Err(self.nothing("there is no backup to begin with"));
+        };
+        let ts = match (moment.at, &moment.backup) {
+            (Some(at), _) => at,
+            (None, Some(_)) => newest.ts,
+            // The one that cannot be read may be newer.
+            (None, None) if !self.unreadable.is_empty() => {
+                return Err(self.nothing("the newest state is not known"));
+            }
+            (None, None) => self.stints.values().map(Written::end).fold(newest.ts, Ts::max),
+        };
+        // A time is given in milliseconds: that of a backup means the backup, if nothing else has it.
+        let alone =
+            |backup: &Manifest| Ok(Plan { ts: backup.ts, backups: self.chain(backup)?, changes: vec![] });
+        if let Some(backup) = backups.iter().rfind(|backup| backup.ts == ts) {
+            return alone(backup);
+        }
+        match (self.rolled(&backups, ts)?, backups.iter().rfind(|backup| backup.ts.millis() == ts.millis())) {
+            (Some(plan), _) => Ok(plan),
+            (None, Some(backup)) => alone(backup),
+            (None, None) => Err(self.nothing(&format!("no backup and archive lead to {}", time(ts)))),
+        }
+    }
+
+    /// The spans of time, both ends included, that a whole cluster can be restored to; ascending.
+    pub fn restorable(&self) -> Vec<(Ts, Ts)> {
+        let (histories, mut spans) = (self.histories(), Vec::<(Ts, Ts)>::new());
+        for backup in
+            self.backups.iter().filter(|backup| backup.database.is_none() && self.chain(backup).is_ok())
+        {
+            let reaches =
+                histories.iter().filter(|history| history.has(backup)).map(|history| history.reach(backup));
+            let reach = reaches.fold(backup.ts, Ts::max);
+            match spans.last_mut() {
+                Some((_, end)) if *end >= backup.ts => *end = reach.max(*end),
+                _ => spans.push((backup.ts, reach)),
+            }
+        }
+        spans
+    }
+
+    /// The newest backup from which the archive leads to `ts`, in the newest history that has one.
+    fn rolled(&self, backups: &[&Manifest], ts: Ts) -> Result<Option<Plan>> {
+        let histories = self.histories();
+        let mut ways = histories.iter().rev().filter_map(|history| {
+            let leads =
+                |backup: &&&Manifest| backup.ts <= ts && history.has(backup) && history.reach(backup) >= ts;
+            let sound = backups.iter().rev().filter(leads).find(|backup| self.chain(backup).is_ok());
+            Some((history, *sound.or_else(|| backups.iter().rfind(leads))?))
+        });
+        let Some((history, backup)) = ways.next() else { return Ok(None) };
+        // In one cluster no stint writes after a later one has started.
+        let is_foreign = |other: &History<'_>| {
+            history.steps().any(|(own, _)| {
+                let (theirs, own) = (other.last(), own.stint);
+                theirs.stint.start < own.start
+                    && theirs.end() > own.start
+                    && (own.parent.is_none() || own.from < ts)
+            })
+        };
+        if ways.any(|(other, _)| is_foreign(other)) {
+            return wrong(format!(
+                "two clusters have written here about {}: name a backup that the one you want has taken since they parted",
+                time(ts)
+            ));
+        }
+        Ok(Some(Plan { ts, backups: self.chain(backup)?, changes: history.changes(backup.ts, ts) }))
+    }
+
+    /// One for each stint, by start.
+    fn histories(&self) -> Vec<History<'_>> {
+        let parent = |child: &&Written| {
+            self.stints.get(&child.stint.parent.filter(|start| *start < child.stint.start)?)
+        };
+        let history = |last| {
+            let mut stints: Vec<&Written> = std::iter::successors(Some(last), parent).collect();
+            stints.reverse();
+            History(stints)
+        };
+        self.stints.values().map(history).collect()
+    }
+
+    fn named(&self, id: &BackupId, serves: impl Fn(&&Manifest) -> bool) -> Result<&Manifest> {
+        let shown = id.0.escape_debug();
+        match self.backup(id) {
+            None => Err(self.nothing(&format!("there is no backup {shown}"))),
+            Some(backup) if serves(&backup) => Ok(backup),
+            Some(backup) => wrong(format!(
+                "backup {shown} holds only the database \"{}\": RESTORE DATABASE brings that back",
+                backup.database.as_deref().unwrap_or_default().escape_debug()
+            )),
+        }
+    }
+
+    /// With what there is instead.
+    fn nothing(&self, what: &str) -> Error {
+        let spans = self.restorable();
+        let told = spans.iter().rev().take(MOST_TOLD).map(|(from, to)| match from == to {
+            true => format!("; there is {}", time(*from)),
+            false => format!("; there is {} to {}", time(*from), time(*to)),
+        });
+        let unreadable = self.unreadable.first().map(|error| format!("; {error}"));
+        Error::Wrong(what.to_owned() + &told.chain(unreadable).collect::<String>())
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

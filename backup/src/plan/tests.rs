@@ -1,0 +1,114 @@
+//! Repositories of names alone. Times are small numbers, and a backup's id is its time.
+
+use super::*;
+use crate::archive::Stint;
+use crate::store::Listed;
+
+pub(crate) fn at(millis: u64) -> Ts {
+    Ts::from_millis(millis)
+}
+
+/// Backups: time, parent, stint. Stints: start, parent, from, base, and the ends of the segments that follow each other.
+pub(crate) fn contents(backups: &[[u64; 3]], stints: &[([u64; 4], &[u64])]) -> Contents {
+    let given = |millis: u64| Some(millis).filter(|millis| *millis != 0);
+    let backup = |[ts, parent, stint]: &[u64; 3]| Manifest {
+        id: BackupId(ts.to_string()),
+        ts: at(*ts),
+        parent: given(*parent).map(|parent| BackupId(parent.to_string())),
+        database: None,
+        stint: given(*stint).map(|stint| at(stint).0),
+        version: String::new(),
+        parts: vec![],
+    };
+    let mut archive = vec![];
+    for ([start, parent, from, base], ends) in stints {
+        let stint = Stint {
+            start: at(*start),
+            parent: given(*parent).map(at),
+            from: at(*from),
+            base: given(*base).map(at),
+        };
+        for (from, to) in [from].into_iter().chain(*ends).zip(*ends) {
+            let name = SegmentFile { stint, to: at(*to), from: at(*from), number: 0, is_last: true }.name();
+            archive.push(Listed { name, bytes: 1, written: at(*to) });
+        }
+    }
+    let mut contents = Contents { backups: backups.iter().map(backup).collect(), ..Contents::default() };
+    contents.add_archive(archive);
+    contents
+}
+
+fn without_segment(old: Contents, to: u64) -> Contents {
+    let mut contents = Contents { backups: old.backups, ..Contents::default() };
+    contents.add_archive(old.archive.into_iter().filter(|file| file.written != at(to)).collect());
+    contents
+}
+
+/// The backups, then each segment as stint and end, with the end of what counts.
+fn told(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
+    let moment = Moment { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
+    let segment = |changes: &Changes| {
+        let file = SegmentFile::parse(&changes.name).unwrap();
+        format!("{}/{}<={}", file.stint.start.millis(), file.to.millis(), changes.to.millis())
+    };
+    match contents.plan(&moment) {
+        Ok(plan) => {
+            let backups = plan.backups.iter().map(|backup| backup.id.0.clone());
+            backups.chain(plan.changes.iter().map(segment)).collect::<Vec<_>>().join(" ")
+        }
+        Err(error) => error.to_string().replace("1970-01-01 00:00:00.", "").replace("+00", ""),
+    }
+}
+
+#[test]
+fn a_moment_is_the_newest_backup_before_it_and_the_segments_behind_that() {
+    let all = contents(&[[12, 0, 10], [35, 12, 10]], &[([10, 0, 10, 0], &[20, 30, 40, 50])]);
+    assert_eq!(told(&all, Some(25), None), "12 10/20<=25 10/30<=25");
+    assert_eq!(told(&all, None, None), "12 35 10/40<=50 10/50<=50");
+    assert_eq!(told(&all, None, Some("12")), "12");
+    assert_eq!(told(&all, Some(11), None), "no backup and archive lead to 011; there is 012 to 050");
+    assert_eq!(told(&all, Some(51), None), "no backup and archive lead to 051; there is 012 to 050");
+}
+
+#[test]
+fn a_gap_is_never_crossed_and_never_taken_for_the_end() {
+    let all = without_segment(contents(&[[12, 0, 10]], &[([10, 0, 10, 0], &[20, 30, 40])]), 30);
+    assert_eq!(told(&all, None, None), "no backup and archive lead to 040; there is 012 to 020");
+    assert_eq!(told(&all, Some(20), None), "12 10/20<=20");
+}
+
+#[test]
+fn a_directory_that_was_set_back_takes_nothing_from_the_history_it_has_left() {
+    // The second stint remembers the archive up to 20 and the backup 12; backup 35 is of what it has lost.
+    let all = contents(
+        &[[12, 0, 10], [35, 12, 10]],
+        &[([10, 0, 10, 0], &[20, 30, 40]), ([50, 10, 20, 12], &[55, 60])],
+    );
+    assert_eq!(told(&all, None, None), "12 10/20<=20 50/55<=60 50/60<=60");
+    assert_eq!(told(&all, Some(38), Some("35")), "12 35 10/40<=38");
+}
+
+#[test]
+fn a_backup_that_the_next_leader_remembers_serves_although_the_archive_was_behind() {
+    let all = contents(&[[25, 0, 10]], &[([10, 0, 10, 0], &[20]), ([50, 10, 10, 25], &[55])]);
+    assert_eq!(told(&all, None, None), "25 50/55<=55");
+}
+
+#[test]
+fn two_clusters_that_write_at_once_are_told_apart_by_a_backup() {
+    let all = contents(
+        &[[12, 0, 10], [42, 12, 10], [44, 12, 30]],
+        &[([10, 0, 10, 0], &[20, 40, 60]), ([30, 10, 20, 12], &[35, 55])],
+    );
+    assert!(told(&all, Some(50), None).starts_with("two clusters have written here"));
+    assert_eq!(told(&all, Some(50), Some("42")), "12 42 10/60<=50");
+    assert_eq!(told(&all, Some(50), Some("44")), "12 44 30/55<=50");
+    assert_eq!(told(&all, Some(15), None), "12 10/20<=15");
+}
+
+#[test]
+fn an_incremental_backup_without_its_parent_is_passed_over_or_named() {
+    let all = contents(&[[12, 0, 10], [35, 22, 10]], &[([10, 0, 10, 0], &[30, 40])]);
+    assert_eq!(told(&all, None, None), "12 10/30<=40 10/40<=40");
+    assert!(told(&all, None, Some("35")).contains("manifests/22"));
+}

@@ -1,0 +1,124 @@
+//! Removing what no moment since a horizon needs. The newest backup always stays, of the cluster and of each database.
+//!
+//! Manifests go first, the newest first: whenever it is interrupted, what is listed can be restored.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use storage::Ts;
+
+use crate::archive::SegmentFile;
+use crate::manifest::BACKUPS;
+use crate::store::Listed;
+use crate::{BackupId, Contents, Manifest, Moment, Repository, Result, Work};
+
+/// Parts without a manifest are a backup that was broken off, when none has been added for this long.
+const LEFT_OVER: Duration = Duration::from_secs(3600);
+
+/// What has been removed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Pruned {
+    pub backups: usize,
+    pub files: usize,
+    pub bytes: u64,
+}
+
+pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> Result<Pruned> {
+    // Before the manifests: a backup that ends in between is among them.
+    let parts = repository.store.list(work, BACKUPS)?;
+    let mut contents = Contents::read(work, repository)?;
+    // Nobody knows what that one needs.
+    if let Some(error) = contents.unreadable.pop() {
+        return Err(error);
+    }
+    let (kept, archive_from) = needed(&contents, before(now, keep));
+    let gone: Vec<&Manifest> =
+        contents.backups.iter().rev().filter(|backup| !kept.contains(&backup.id)).collect();
+    gone.iter().try_for_each(|backup| repository.store.remove(work, &[&backup.id.manifest_file()]))?;
+
+    let mut files: Vec<&Listed> = vec![];
+    for (id, parts) in by_backup(&parts).into_iter().filter(|(id, _)| !kept.contains(id)) {
+        if contents.backup(&id).is_some() || parts.iter().all(|part| part.written < before(now, LEFT_OVER)) {
+            files.extend(parts);
+        }
+    }
+    files.extend(contents.archive.iter().filter(|file| {
+        // Also what a crash has left of one.
+        let name = file
+            .name
+            .split_once('.')
+            .filter(|_| file.name.ends_with(".tmp"))
+            .map_or(&*file.name, |(name, _)| name);
+        SegmentFile::parse(name).is_some_and(|segment| segment.to <= archive_from)
+    }));
+    files.sort_by_key(|file| &file.name);
+    repository.store.remove(work, &files.iter().map(|file| &file.name[..]).collect::<Vec<_>>())?;
+    Ok(Pruned { backups: gone.len(), files: files.len(), bytes: files.iter().map(|file| file.bytes).sum() })
+}
+
+fn before(now: Ts, time: Duration) -> Ts {
+    Ts::from_millis(now.millis().saturating_sub(time.as_millis().try_into().unwrap_or(u64::MAX)))
+}
+
+/// The backups that stay, and the timestamp behind which the archive does.
+fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
+    let is_sound = |backup: &&Manifest| contents.chain(backup).is_ok();
+    let (older, newer): (Vec<&Manifest>, Vec<_>) =
+        contents.backups.iter().partition(|backup| backup.ts < horizon);
+    let last_older: BTreeMap<_, _> =
+        older.into_iter().filter(is_sound).map(|backup| (&backup.database, backup)).collect();
+    // After a directory was set back, these may begin with an older one.
+    let plans = [Some(horizon), None].map(|at| contents.plan(&Moment { at, ..Moment::default() }).ok());
+    let planned = plans.iter().flatten().filter_map(|plan| plan.backups.last());
+    let wanted: Vec<&Manifest> = newer.into_iter().chain(last_older.into_values()).chain(planned).collect();
+    let of_cluster = wanted.iter().filter(|backup| backup.database.is_none());
+    let archive_from = of_cluster.map(|backup| backup.ts).min().unwrap_or(Ts::ZERO);
+    let mut kept = BTreeSet::new();
+    for backup in wanted {
+        let mut next = Some(backup);
+        while let Some(backup) = next.filter(|backup| kept.insert(backup.id.clone())) {
+            next = backup.parent.as_ref().and_then(|parent| contents.backup(parent));
+        }
+    }
+    (kept, archive_from)
+}
+
+fn by_backup(parts: &[Listed]) -> BTreeMap<BackupId, Vec<&Listed>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for part in parts {
+        if let Some(id) = part.name.split('/').nth(1).and_then(BackupId::parse) {
+            all.entry(id).or_default().push(part);
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::{at, contents};
+
+    fn stays(contents: &Contents, horizon: u64) -> String {
+        let (kept, archive) = needed(contents, at(horizon));
+        format!("{} | {}", kept.into_iter().map(|id| id.0).collect::<Vec<_>>().join(" "), archive.millis())
+    }
+
+    #[test]
+    fn what_leads_to_the_horizon_stays_with_all_that_it_is_laid_over() {
+        let backups = [[12, 0, 10], [22, 12, 10], [32, 0, 10], [42, 32, 10], [52, 42, 10]];
+        let all = contents(&backups, &[([10, 0, 10, 0], &[20, 30, 40, 50, 60])]);
+        assert_eq!(stays(&all, 5), "12 22 32 42 52 | 12");
+        assert_eq!(stays(&all, 31), "12 22 32 42 52 | 22");
+        assert_eq!(stays(&all, 45), "32 42 52 | 42");
+        assert_eq!(stays(&all, 99), "32 42 52 | 52");
+    }
+
+    #[test]
+    fn a_newer_backup_of_a_lost_history_does_not_replace_the_one_in_use() {
+        let all = contents(
+            &[[12, 0, 10], [35, 0, 10]],
+            &[([10, 0, 10, 0], &[20, 40]), ([50, 10, 20, 12], &[55, 60])],
+        );
+        assert_eq!(stays(&all, 99), "12 35 | 12");
+    }
+}

@@ -1,0 +1,202 @@
+//! The backups at one location.
+//!
+//! | file | content |
+//! |---|---|
+//! | `PHANTOMDB-BACKUPS` | JSON of `Marker`, in an `envelope` that is never encrypted |
+//! | `manifests/<id>` | a complete backup (`manifest`) |
+//! | `backups/<id>/rows-<n>`, `chunks-<n>` | its parts (`take`) |
+//! | `archive/<stint>/<segment>` | commits (`archive`) |
+//!
+//! No file changes once it is there.
+
+use std::io::Read;
+use std::num::NonZeroU32;
+use std::path::Path;
+use std::sync::Arc;
+
+use object_store::PutMode;
+use serde::{Deserialize, Serialize};
+use storage::kvf::KvfReader;
+use storage::vfs::MemoryFile;
+
+use crate::envelope::{self, Fault, Key};
+use crate::error::wrong;
+use crate::manifest::Hex;
+use crate::store::{Location, Store};
+use crate::{Error, Result, Work};
+
+const MARKER: &str = "PHANTOMDB-BACKUPS";
+/// Of PBKDF2-HMAC-SHA256, as OWASP advises: a fifth of a second.
+const ROUNDS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");
+const LONGEST_PASSPHRASE: u64 = 4096;
+/// Files, and their bytes, that are fetched at once.
+const FILES_AT_ONCE: usize = 32;
+const BYTES_AT_ONCE: u64 = 32 << 20;
+
+/// A location, and where its passphrase is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    pub location: String,
+    pub passphrase_file: Option<String>,
+}
+
+/// What rows may hold that not every build can read.
+pub trait Features: Send + Sync {
+    fn in_use(&self) -> Vec<String>;
+    fn is_known(&self, name: &str) -> bool;
+}
+
+#[derive(Serialize, Deserialize)]
+struct Marker {
+    /// Random: the salt of the key, and what tells the repository from a later one at its location.
+    id: Hex,
+    encryption: Option<Encryption>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Encryption {
+    rounds: NonZeroU32,
+    /// An empty file under the key.
+    probe: Hex,
+}
+
+/// See the module.
+pub struct Repository {
+    pub(crate) store: Store,
+    id: Hex,
+    key: Option<Key>,
+    features: Arc<dyn Features>,
+}
+
+impl Repository {
+    pub fn open(work: &Work, place: &Place, features: Arc<dyn Features>) -> Result<Repository> {
+        let store = Store::open(&Location::parse(&place.location)?)?;
+        let marker = marker(work, &store)?.ok_or_else(|| no_backups(&store))?;
+        let key = match (&marker.encryption, &place.passphrase_file) {
+            (None, None) => None,
+            (Some(encryption), Some(file)) => {
+                let key = Key::derive(&passphrase(file)?, &marker.id.0, encryption.rounds);
+                if envelope::open(MARKER, |_| false, Some(&key), encryption.probe.0.clone()).is_err() {
+                    return wrong(format!("the passphrase is not that of the backups at {}", store.name()));
+                }
+                Some(key)
+            }
+            (Some(_), None) => {
+                return wrong(format!(
+                    "the backups at {} are encrypted: name a passphrase file",
+                    store.name()
+                ));
+            }
+            (None, Some(_)) => return wrong(format!("the backups at {} are not encrypted", store.name())),
+        };
+        Ok(Repository { store, id: marker.id, key, features })
+    }
+
+    /// Begins one, unless the location has one.
+    pub(crate) fn create(work: &Work, place: &Place) -> Result<()> {
+        let store = Store::open(&Location::parse(&place.location)?)?;
+        if marker(work, &store)?.is_some() {
+            return Ok(());
+        }
+        let id = Hex(rand::random::<[u8; 32]>().into());
+        let encryption = place.passphrase_file.as_deref().map(passphrase).transpose()?.map(|passphrase| {
+            let key = Key::derive(&passphrase, &id.0, ROUNDS);
+            Encryption { rounds: ROUNDS, probe: Hex(envelope::close(MARKER, &[], Some(&key), &[])) }
+        });
+        let json = serde_json::to_vec(&Marker { id, encryption }).expect("a marker is plain data");
+        store.put(work, MARKER, envelope::close(MARKER, &[], None, &json), PutMode::Create)
+    }
+
+    /// Whether the location still holds this repository. It is an error if it holds none: a disk that is not mounted.
+    pub(crate) fn is_there(&self, work: &Work) -> Result<bool> {
+        Ok(marker(work, &self.store)?.ok_or_else(|| no_backups(&self.store))?.id == self.id)
+    }
+
+    /// Answers the bytes of the file.
+    pub(crate) fn put(&self, work: &Work, name: &str, body: &[u8]) -> Result<u64> {
+        let file = envelope::close(name, &self.features.in_use(), self.key.as_ref(), body);
+        let bytes = file.len() as u64;
+        self.store.put(work, name, file, PutMode::Overwrite).map(|()| bytes)
+    }
+
+    pub(crate) fn get(&self, work: &Work, name: &str) -> Result<Vec<u8>> {
+        self.body(name, self.store.get(work, &[name])?.pop().flatten())
+    }
+
+    /// Shows the bodies of many files, given with their bytes, in order.
+    pub(crate) fn get_each(
+        &self,
+        work: &Work,
+        mut files: &[(&str, u64)],
+        mut show: impl FnMut(&str, Result<Vec<u8>>) -> Result<()>,
+    ) -> Result<()> {
+        while !files.is_empty() {
+            let (mut names, mut bytes) = (vec![], 0);
+            while let Some((name, size)) = files.split_off_first() {
+                names.push(*name);
+                bytes += size;
+                if names.len() == FILES_AT_ONCE || bytes >= BYTES_AT_ONCE {
+                    break;
+                }
+            }
+            for (name, file) in names.iter().zip(self.store.get(work, &names)?) {
+                show(name, self.body(name, file))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A body that is a sorted export file.
+    pub(crate) fn sorted(&self, name: &str, body: Vec<u8>) -> Result<KvfReader> {
+        Ok(KvfReader::over(Arc::new(MemoryFile::from(body)), Path::new(&self.store.show(name)))?)
+    }
+
+    pub(crate) fn damaged(&self, name: &str, what: impl ToString) -> Error {
+        Error::Damaged { file: self.store.show(name), what: what.to_string() }
+    }
+
+    fn body(&self, name: &str, file: Option<Vec<u8>>) -> Result<Vec<u8>> {
+        let file = file.ok_or_else(|| Error::Missing { file: self.store.show(name) })?;
+        let opened = envelope::open(name, |feature| self.features.is_known(feature), self.key.as_ref(), file);
+        opened.map_err(|fault| error_of(fault, self.store.show(name)))
+    }
+}
+
+fn marker(work: &Work, store: &Store) -> Result<Option<Marker>> {
+    let Some(file) = store.get(work, &[MARKER])?.pop().flatten() else { return Ok(None) };
+    let json =
+        envelope::open(MARKER, |_| false, None, file).map_err(|fault| error_of(fault, store.show(MARKER)))?;
+    serde_json::from_slice(&json)
+        .map_err(|error| Error::Damaged { file: store.show(MARKER), what: error.to_string() })
+}
+
+fn no_backups(store: &Store) -> Error {
+    Error::Wrong(format!("there are no backups at {}: it has no file {MARKER}", store.name()))
+}
+
+fn error_of(fault: Fault, file: String) -> Error {
+    match fault {
+        Fault::Damaged(what) => Error::Damaged { file, what: what.to_owned() },
+        Fault::OtherKey => Error::Damaged { file, what: "it is not of this location's key".to_owned() },
+        Fault::Newer(what) => Error::Newer { file, what },
+    }
+}
+
+/// The file's bytes without the line end.
+fn passphrase(file: &str) -> Result<Vec<u8>> {
+    let (mut bytes, shown) = (vec![], file.escape_debug());
+    // Opening a pipe would wait for good.
+    let read = std::fs::metadata(file).and_then(|metadata| match metadata.is_file() {
+        true => std::fs::File::open(file)?.take(LONGEST_PASSPHRASE + 1).read_to_end(&mut bytes),
+        false => Ok(0),
+    });
+    read.map_err(|error| Error::Wrong(format!("could not read the passphrase file \"{shown}\": {error}")))?;
+    let is_long = bytes.len() as u64 > LONGEST_PASSPHRASE;
+    while bytes.pop_if(|last| matches!(last, b'\n' | b'\r')).is_some() {}
+    if bytes.is_empty() || is_long {
+        return wrong(format!(
+            "the passphrase file \"{shown}\" must be a file of 1 to {LONGEST_PASSPHRASE} bytes"
+        ));
+    }
+    Ok(bytes)
+}

@@ -1,0 +1,184 @@
+//! The backups of one lease: those that are asked for (`order`), and those of each `schedule`, with its `archiver`.
+
+mod archiver;
+mod order;
+mod schedule;
+
+pub use order::{Database, Order, Running};
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use storage::Ts;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use txn::{ReadView, ToTheEnd, TxnDb};
+
+use crate::error::wrong;
+use crate::state::{Remembered, Scheduled, Target};
+use crate::store::Location;
+use crate::{Error, Features, Repository, Result, Schedule, Work};
+
+/// Each archive copies all commits.
+const MOST_SCHEDULES: usize = 8;
+
+/// See the module.
+pub struct Service {
+    db: Arc<TxnDb>,
+    features: Arc<dyn Features>,
+    state: Arc<Remembered>,
+    /// By the schedule's id.
+    runs: Mutex<HashMap<u32, Arc<Run>>>,
+    /// One backup of a target runs at a time.
+    turns: Mutex<HashMap<Target, Weak<tokio::sync::Mutex<()>>>>,
+    running: Mutex<Vec<Weak<order::Watched>>>,
+    stopping: CancellationToken,
+    tasks: TaskTracker,
+}
+
+/// A schedule while this lease runs it.
+struct Run {
+    schedule: Schedule,
+    target: Target,
+    removed: CancellationToken,
+    now: Mutex<Now>,
+}
+
+#[derive(Default)]
+struct Now {
+    /// The start of this lease's stint, and where its history has begun.
+    stint: Option<(Ts, Ts)>,
+    archived_until: Option<Ts>,
+    /// Keeps garbage collection below what the state has as archived.
+    held: Option<ReadView>,
+    backup_error: Option<String>,
+    archive_error: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ScheduleStatus {
+    pub schedule: Schedule,
+    pub is_paused: bool,
+    pub last_backup: Option<Ts>,
+    pub last_full_backup: Option<Ts>,
+    pub archived_until: Option<Ts>,
+    pub error: Option<String>,
+}
+
+impl Service {
+    /// To be called before garbage collection has its first turn: from here on it waits for the archives.
+    pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
+        let state = Remembered::load(&db).await?;
+        let (runs, turns, running, stopping, tasks) = Default::default();
+        let service = Service { db, features, state, runs, turns, running, stopping, tasks };
+        service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
+        Ok(Arc::new(service))
+    }
+
+    /// Lets the schedules run.
+    pub fn start(self: &Arc<Self>) {
+        self.runs.lock().values().for_each(|run| self.spawn(run));
+    }
+
+    /// Ends when the archives have got the last commits, or have had their time for it.
+    pub async fn stop(&self) {
+        self.stopping.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+
+    /// Begins a repository at the schedule's place, if there is none.
+    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule) -> Result<()> {
+        let target =
+            Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
+        let (place, features) = (schedule.place.clone(), self.features.clone());
+        let scheduled = Scheduled { schedule, target, is_paused: false, archived: None };
+        check_room(&self.state.get().schedules, &scheduled)?;
+        Work::run(move |work| {
+            Repository::create(work, &place).and_then(|()| Repository::open(work, &place, features))
+        })
+        .await?;
+        let service = self.clone();
+        ToTheEnd::new(async move {
+            let added = scheduled.clone();
+            let add = service.state.change(move |state| {
+                check_room(&state.schedules, &added).map(|()| state.schedules.push(added))
+            });
+            add.await.map(|()| service.spawn(&service.enter(scheduled)))
+        })
+        .await
+    }
+
+    /// `false`: there is no such schedule.
+    pub async fn pause_schedule(&self, id: u32, is_paused: bool) -> Result<bool> {
+        self.state
+            .change(move |state| Ok(state.scheduled(id).map(|found| found.is_paused = is_paused).is_some()))
+            .await
+    }
+
+    /// `false`: there is no such schedule.
+    pub async fn remove_schedule(self: &Arc<Self>, id: u32) -> Result<bool> {
+        let service = self.clone();
+        ToTheEnd::new(async move {
+            let remove = service
+                .state
+                .change(move |state| Ok(state.schedules.retain(|other| other.schedule.id != id)));
+            remove.await?;
+            Ok(service.runs.lock().remove(&id).map(|run| run.removed.cancel()).is_some())
+        })
+        .await
+    }
+
+    pub fn schedules(&self) -> Vec<ScheduleStatus> {
+        let (state, runs) = (self.state.get(), self.runs.lock());
+        let status = |scheduled: &Scheduled| {
+            let (now, last) = (runs.get(&scheduled.schedule.id)?.now.lock(), state.last(&scheduled.target));
+            Some(ScheduleStatus {
+                schedule: scheduled.schedule.clone(),
+                is_paused: scheduled.is_paused,
+                last_backup: last.map(|last| last.ts),
+                last_full_backup: last.map(|last| last.full),
+                archived_until: now.archived_until,
+                error: now.archive_error.clone().or_else(|| now.backup_error.clone()),
+            })
+        };
+        state.schedules.iter().filter_map(status).collect()
+    }
+
+    fn enter(&self, Scheduled { schedule, target, archived, .. }: Scheduled) -> Arc<Run> {
+        let archived_until = archived.map(|archived| archived.until);
+        let held = archived_until.map(|until| self.db.view(until).pinned());
+        let now = Mutex::new(Now { archived_until, held, ..Now::default() });
+        let run = Arc::new(Run { schedule, target, removed: CancellationToken::new(), now });
+        self.runs.lock().insert(run.schedule.id, run.clone());
+        run
+    }
+
+    fn spawn(self: &Arc<Self>, run: &Arc<Run>) {
+        let backups =
+            self.stopping.clone().run_until_cancelled_owned(schedule::run(self.clone(), run.clone()));
+        self.tasks.spawn(run.removed.clone().run_until_cancelled_owned(backups));
+        if run.schedule.archive {
+            self.tasks.spawn(
+                run.removed.clone().run_until_cancelled_owned(archiver::run(self.clone(), run.clone())),
+            );
+        }
+    }
+}
+
+fn check_room(schedules: &[Scheduled], new: &Scheduled) -> Result<()> {
+    for Scheduled { schedule: Schedule { name, .. }, target, .. } in schedules {
+        if *name == new.schedule.name {
+            return Err(Error::Taken(format!("backup schedule \"{name}\" already exists")));
+        }
+        if *target == new.target {
+            return Err(Error::Taken(format!("backup schedule \"{name}\" already writes to this location")));
+        }
+    }
+    if schedules.len() >= MOST_SCHEDULES {
+        wrong(format!("there can be {MOST_SCHEDULES} backup schedules"))
+    } else {
+        Ok(())
+    }
+}

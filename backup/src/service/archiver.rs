@@ -1,0 +1,198 @@
+//! Writes a schedule's archive, a segment a second.
+//!
+//! Now and then it commits how far it has come. Garbage collection waits there, so that the next leader finds all versions
+//! behind that in its engine, and goes on without a gap.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::Ts;
+use tokio::time::{Instant, sleep, timeout};
+use txn::Feed;
+
+use super::{Run, Service};
+use crate::archive::{self, Stint};
+use crate::state::Archived;
+use crate::{Repository, Result, Work};
+
+const TURN: Duration = Duration::from_secs(1);
+/// An empty segment says that nothing was committed.
+const QUIET_TURN: Duration = Duration::from_secs(10);
+const REMEMBER_EVERY: Duration = Duration::from_secs(5);
+/// Time for the last segment when the node stops.
+const LAST_TURN: Duration = Duration::from_secs(2);
+/// An archive that has failed for this long begins anew, with a gap: its old versions would fill the disk.
+const PATIENCE: Duration = Duration::from_secs(24 * 3600);
+const STINT_POLL: Duration = Duration::from_millis(10);
+
+struct Archiver {
+    service: Arc<Service>,
+    run: Arc<Run>,
+    stint: Stint,
+    begun: Ts,
+    /// Away while a segment is written.
+    feed: Option<Feed>,
+    repository: Option<Repository>,
+    written: Option<Instant>,
+    remembered: Option<Instant>,
+}
+
+impl Run {
+    /// The start of the stint, and where its history has begun. `None`: the schedule is gone.
+    pub(super) async fn await_stint(&self) -> Option<(Ts, Ts)> {
+        while self.now.lock().stint.is_none() && !self.removed.is_cancelled() {
+            sleep(STINT_POLL).await;
+        }
+        self.now.lock().stint
+    }
+
+    /// Logs when failures begin and end.
+    fn tell(&self, turn: &Result<()>) {
+        let error = turn.as_ref().err().map(ToString::to_string);
+        let (before, schedule) =
+            (std::mem::replace(&mut self.now.lock().archive_error, error.clone()), &self.schedule.name);
+        match (before, error) {
+            (None, Some(error)) => {
+                tracing::error!(schedule, error, "the archive fails; garbage collection waits for it")
+            }
+            (Some(_), None) => tracing::info!(schedule, "the archive has caught up"),
+            _ => {}
+        }
+    }
+}
+
+pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
+    let late = async {
+        service.stopping.cancelled().await;
+        sleep(LAST_TURN).await;
+    };
+    tokio::select! {
+        () = late => {}
+        () = stints(&service, &run) => {}
+    }
+}
+
+async fn stints(service: &Arc<Service>, run: &Arc<Run>) {
+    let mut goes_on = true;
+    while !service.stopping.is_cancelled() {
+        match Archiver::begin(service, run, goes_on).await {
+            Ok(archiver) => goes_on = archiver.turns().await,
+            Err(error) => {
+                run.tell(&Err(error));
+                let _ = timeout(TURN, service.stopping.cancelled()).await;
+            }
+        }
+    }
+}
+
+impl Archiver {
+    async fn begin(service: &Arc<Service>, run: &Arc<Run>, goes_on: bool) -> Result<Archiver> {
+        let (db, mut state) = (&service.db, service.state.get());
+        let known = state.scheduled(run.schedule.id).and_then(|scheduled| scheduled.archived);
+        // A build that knows no backups may have collected garbage meanwhile.
+        let parent = known.filter(|known| goes_on && known.until >= db.gc_safe_point());
+        if known.is_some() && parent.is_none() {
+            tracing::error!(
+                schedule = run.schedule.name,
+                "the archive has a gap, and begins anew with the next backup"
+            );
+        }
+        let feed = db.feed(crate::state::everything_else(), parent.map(|parent| parent.until)).await?;
+        let stint = Stint {
+            start: db.now().await?,
+            parent: parent.map(|parent| parent.stint),
+            from: feed.from(),
+            base: parent.and_then(|_| state.last(&run.target)).map(|last| last.ts),
+        };
+        let (service, run, begun) =
+            (service.clone(), run.clone(), parent.map_or(stint.start, |parent| parent.begun));
+        let archiver = Archiver {
+            service,
+            run,
+            stint,
+            begun,
+            feed: Some(feed),
+            repository: None,
+            written: None,
+            remembered: None,
+        };
+        if parent.is_none() {
+            archiver.remember(stint.from).await?;
+        }
+        archiver.run.now.lock().stint = Some((stint.start, begun));
+        Ok(archiver)
+    }
+
+    /// Until the node stops, or the stint cannot go on. `false`: neither can its history.
+    async fn turns(mut self) -> bool {
+        let mut succeeded = Instant::now();
+        while self.feed.is_some() {
+            let (began, is_last) = (Instant::now(), self.service.stopping.is_cancelled());
+            let turn = self.turn().await;
+            if is_last {
+                break;
+            }
+            self.run.tell(&turn);
+            match turn {
+                Ok(()) => succeeded = began,
+                Err(_) if succeeded.elapsed() > PATIENCE => return false,
+                Err(_) => {}
+            }
+            let _ = tokio::time::timeout_at(began + TURN, self.service.stopping.cancelled()).await;
+        }
+        true
+    }
+
+    async fn turn(&mut self) -> Result<()> {
+        let Some(feed) = &mut self.feed else { return Ok(()) };
+        if feed.is_quiet() && self.written.is_some_and(|written| written.elapsed() < QUIET_TURN) {
+            return Ok(());
+        }
+        self.written = None;
+        let window = feed.cut().await?;
+        let until = window.to();
+        self.write(window).await?;
+        self.written = Some(Instant::now());
+        self.run.now.lock().archived_until = Some(until);
+        if self.remembered.is_none_or(|remembered| remembered.elapsed() >= REMEMBER_EVERY) {
+            self.remember(until).await?;
+            self.remembered = Some(Instant::now());
+        }
+        Ok(())
+    }
+
+    async fn write(&mut self, window: txn::Window) -> Result<()> {
+        let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
+            return Ok(());
+        };
+        let (stint, place, features) =
+            (self.stint, self.run.schedule.place.clone(), self.service.features.clone());
+        let written;
+        (written, self.feed, self.repository) = Work::run(move |work| {
+            let mut write = || {
+                let open = match repository.take() {
+                    Some(open) if open.is_there(work)? => open,
+                    _ => Repository::open(work, &place, features.clone())?,
+                };
+                archive::write(work, repository.insert(open), stint, &feed, &window)
+            };
+            let written = write().map(|()| feed.pass(window));
+            Ok((written, Some(feed), repository))
+        })
+        .await?;
+        written
+    }
+
+    async fn remember(&self, until: Ts) -> Result<()> {
+        let (id, archived) =
+            (self.run.schedule.id, Archived { stint: self.stint.start, until, begun: self.begun });
+        let held = self.service.db.view(until).pinned();
+        let note = self
+            .service
+            .state
+            .change(move |state| Ok(state.scheduled(id).map(|own| own.archived = Some(archived))));
+        note.await?;
+        self.run.now.lock().held = Some(held);
+        Ok(())
+    }
+}

@@ -1,0 +1,218 @@
+//! One backup, from its order to the cluster's memory of it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use parking_lot::Mutex;
+use storage::Ts;
+use storage::engine::Span;
+use txn::{Export, ReadView};
+
+use super::Service;
+use crate::state::{Last, Target, everything_else};
+use crate::store::Location;
+use crate::take::{Progress, Source, check_files, take};
+use crate::{BackupId, Error, Manifest, Place, Repository, Result, Work, contents, time};
+
+/// Backups in a chain, the full one included: a restore reads all of them at once.
+const LONGEST_CHAIN: usize = 32;
+
+pub struct Order {
+    pub place: Place,
+    /// If the target's last backup is at the place, and its chain has room.
+    pub incremental: bool,
+    /// `None`: everything, as it is when the backup begins.
+    pub database: Option<Database>,
+    /// Who has asked: a session, or a schedule.
+    pub pid: Option<i32>,
+    pub schedule: Option<u32>,
+}
+
+pub struct Database {
+    pub oid: u32,
+    pub name: String,
+    /// Its keys in `view`, in any order.
+    pub spans: Vec<Span>,
+    pub view: ReadView,
+}
+
+/// A backup under way.
+#[derive(Clone, Debug)]
+pub struct Running {
+    pub pid: Option<i32>,
+    pub schedule: Option<u32>,
+    pub location: String,
+    pub database: Option<String>,
+    pub incremental: bool,
+    pub ts: Ts,
+    pub entries_read: u64,
+    pub bytes_written: u64,
+    pub fraction_done: f64,
+}
+
+pub(super) struct Watched {
+    order: Order,
+    export: Export,
+    spans: Vec<Span>,
+    is_incremental: AtomicBool,
+    progress: Mutex<Progress>,
+}
+
+impl Service {
+    /// Dropping the future gives the backup up.
+    pub async fn take(self: &Arc<Self>, order: Order) -> Result<Manifest> {
+        let location = Location::parse(&order.place.location)?;
+        let target =
+            Target { location: location.identity(), database: order.database.as_ref().map(|only| only.oid) };
+        let _turn = self.turn(&target).lock_owned().await;
+        let stint = self.stint_of(&target).await;
+        let (ts, spans) = match &order.database {
+            Some(only) => (only.view.ts(), in_order(only.spans.clone())),
+            None => (self.db.now().await?, everything_else()),
+        };
+        let last = self.state.get().last(&target).filter(|last| order.incremental && last.ts <= ts).cloned();
+        let (export, is_incremental) = (self.db.export(ts).await?, AtomicBool::new(last.is_some()));
+        let watched = Arc::new(Watched { order, export, spans, is_incremental, progress: Mutex::default() });
+        self.watch(&watched);
+        let (location, snapshot) = (location.name(), time(ts));
+        tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
+
+        let (features, parent) = (self.features.clone(), last.as_ref().map(|last| last.id.clone()));
+        let backup = Work::run(move |work| {
+            if watched.order.schedule.is_none() {
+                Repository::create(work, &watched.order.place)?;
+            }
+            watched.write(work, &Repository::open(work, &watched.order.place, features)?, parent, stint)
+        })
+        .await?;
+
+        let full = last.filter(|_| backup.parent.is_some()).map_or(ts, |last| last.full);
+        let last = Last { target, id: backup.id.clone(), ts, full };
+        self.state.change(|state| Ok(state.remember(last))).await?;
+        let (id, incremental) = (&backup.id.0, backup.parent.is_some());
+        tracing::info!(location, id, incremental, bytes = backup.bytes(), "a backup is complete");
+        Ok(backup)
+    }
+
+    pub fn running(&self) -> Vec<Running> {
+        let all: Vec<_> = self.running.lock().iter().filter_map(std::sync::Weak::upgrade).collect();
+        let row = |watched: Arc<Watched>| {
+            let Progress { entries_read, bytes_written, key } = watched.progress.lock().clone();
+            let Order { pid, schedule, place, database, .. } = &watched.order;
+            Running {
+                pid: *pid,
+                schedule: *schedule,
+                location: place.location.clone(),
+                database: database.as_ref().map(|only| only.name.clone()),
+                incremental: watched.is_incremental.load(Relaxed),
+                ts: watched.export.ts(),
+                entries_read,
+                bytes_written,
+                fraction_done: self.fraction(&watched.spans, &key),
+            }
+        };
+        all.into_iter().map(row).collect()
+    }
+
+    /// Of the bytes in some spans, those before a key.
+    fn fraction(&self, spans: &[Span], key: &[u8]) -> f64 {
+        let bytes = |span: Span| if span.lo < span.hi { self.db.approx_bytes(&span).unwrap_or(0) } else { 0 };
+        let before = |span: &Span| Span { lo: span.lo.clone(), hi: key.min(&span.hi).to_vec() };
+        let done: u64 = spans.iter().map(before).map(bytes).sum();
+        (done as f64 / spans.iter().cloned().map(bytes).sum::<u64>().max(1) as f64).min(1.0)
+    }
+
+    fn turn(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
+        let mut turns = self.turns.lock();
+        turns.retain(|_, turn| turn.strong_count() > 0);
+        let turn = turns.get(target).and_then(std::sync::Weak::upgrade).unwrap_or_default();
+        turns.insert(target.clone(), Arc::downgrade(&turn));
+        turn
+    }
+
+    fn watch(&self, watched: &Arc<Watched>) {
+        let mut running = self.running.lock();
+        running.retain(|other| other.strong_count() > 0);
+        running.push(Arc::downgrade(watched));
+    }
+
+    /// The stint of the target's archive, if it has one; waits for it to begin.
+    async fn stint_of(&self, target: &Target) -> Option<Ts> {
+        let run =
+            self.runs.lock().values().find(|run| run.target == *target && run.schedule.archive).cloned()?;
+        let (start, _) = run.await_stint().await?;
+        Some(start)
+    }
+}
+
+impl Watched {
+    fn write(
+        &self,
+        work: &Work,
+        repository: &Repository,
+        parent: Option<BackupId>,
+        stint: Option<Ts>,
+    ) -> Result<Manifest> {
+        let parent = match parent.map(|id| usable(work, repository, id)).transpose() {
+            Err(error @ (Error::Missing { .. } | Error::Damaged { .. })) => {
+                tracing::warn!(%error, "the last backup cannot be built on, so this one is full");
+                None
+            }
+            parent => parent?.flatten(),
+        };
+        self.is_incremental.store(parent.is_some(), Relaxed);
+        let id = BackupId::new(self.export.ts());
+        let manifest = Manifest {
+            id: id.clone(),
+            ts: self.export.ts(),
+            parent: parent.as_ref().map(|parent| parent.id.clone()),
+            database: self.order.database.as_ref().map(|only| only.name.clone()),
+            stint: stint.map(|start| start.0),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            parts: vec![],
+        };
+        let source = Source { export: &self.export, spans: &self.spans, parent: parent.as_ref() };
+        take(work, repository, &source, manifest, &self.progress).inspect_err(|error| {
+            // A full store needs the room. The manifest may have arrived although its answer has not, so it goes first.
+            if !matches!(error, Error::GivenUp | Error::Store { .. }) {
+                let _ = remove(work, repository, &id);
+            }
+        })
+    }
+}
+
+/// The backup, unless its chain is as long as one may be. Fails if a file of the chain is missing.
+fn usable(work: &Work, repository: &Repository, id: BackupId) -> Result<Option<Manifest>> {
+    let (mut last, mut next) = (None, id);
+    for _ in 1..LONGEST_CHAIN {
+        let name = next.manifest_file();
+        let backup = contents::manifest(repository, &name, &repository.get(work, &name)?)?;
+        check_files(work, repository, &backup)?;
+        let parent = backup.parent.clone();
+        last.get_or_insert(backup);
+        match parent {
+            Some(parent) => next = parent,
+            None => return Ok(last),
+        }
+    }
+    Ok(None)
+}
+
+fn remove(work: &Work, repository: &Repository, id: &BackupId) -> Result<()> {
+    repository.store.remove(work, &[&id.manifest_file()])?;
+    let parts = repository.store.list(work, &id.folder())?;
+    repository.store.remove(work, &parts.iter().map(|part| &part.name[..]).collect::<Vec<_>>())
+}
+
+/// Ascending, and joined where they overlap.
+fn in_order(mut spans: Vec<Span>) -> Vec<Span> {
+    spans.sort_by(|one, other| one.lo.cmp(&other.lo));
+    spans.dedup_by(|next, last| {
+        let overlaps = next.lo <= last.hi;
+        if overlaps && next.hi > last.hi {
+            last.hi = std::mem::take(&mut next.hi);
+        }
+        overlaps
+    });
+    spans
+}

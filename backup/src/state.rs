@@ -1,0 +1,157 @@
+//! What the cluster remembers of its backups: one row, `table prefix (sid 7, index 0) · 0`, JSON of `State`.
+//!
+//! It is in no backup. So a restored cluster writes nowhere until it is told to, and begins with a full backup. And a
+//! parent is always a backup of the cluster's own past, also in a data directory that was copied.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use storage::Ts;
+use storage::engine::Span;
+use storage::key::{prefix_end, table_prefix};
+use txn::{Key, ToTheEnd, TxnDb, TxnOptions};
+
+use crate::manifest::number;
+use crate::{BackupId, Place, Result};
+
+const SID: u64 = 7;
+/// Locations whose last backup is remembered, besides those of schedules. The next one to a forgotten location is full.
+const MOST_REMEMBERED: usize = 64;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct State {
+    pub(crate) schedules: Vec<Scheduled>,
+    /// Oldest first.
+    last: Vec<Last>,
+}
+
+/// Backups of the whole cluster, again and again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    pub id: u32,
+    pub name: String,
+    pub place: Place,
+    pub every: Duration,
+    pub full_every: Duration,
+    pub keep: Duration,
+    pub archive: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Scheduled {
+    pub(crate) schedule: Schedule,
+    pub(crate) target: Target,
+    pub(crate) is_paused: bool,
+    pub(crate) archived: Option<Archived>,
+}
+
+/// How far the archive is known to be complete. Garbage collection stays below it.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Archived {
+    #[serde(with = "number")]
+    pub(crate) stint: Ts,
+    #[serde(with = "number")]
+    pub(crate) until: Ts,
+    /// Where it has begun, without a parent: it is of no use before a backup that is newer.
+    #[serde(with = "number")]
+    pub(crate) begun: Ts,
+}
+
+/// Where backups of what go.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Target {
+    pub(crate) location: String,
+    pub(crate) database: Option<u32>,
+}
+
+/// The newest backup of a target.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Last {
+    pub(crate) target: Target,
+    pub(crate) id: BackupId,
+    #[serde(with = "number")]
+    pub(crate) ts: Ts,
+    /// Of the full backup that its chain begins with.
+    #[serde(with = "number")]
+    pub(crate) full: Ts,
+}
+
+impl State {
+    pub(crate) fn last(&self, target: &Target) -> Option<&Last> {
+        self.last.iter().find(|last| last.target == *target)
+    }
+
+    pub(crate) fn remember(&mut self, last: Last) {
+        self.last.retain(|other| other.target != last.target);
+        self.last.push(last);
+        let is_idle = |last: &Last| self.schedules.iter().all(|scheduled| scheduled.target != last.target);
+        if self.last.len() > MOST_REMEMBERED + self.schedules.len()
+            && let Some(oldest) = self.last.iter().position(is_idle)
+        {
+            self.last.remove(oldest);
+        }
+    }
+
+    pub(crate) fn scheduled(&mut self, id: u32) -> Option<&mut Scheduled> {
+        self.schedules.iter_mut().find(|scheduled| scheduled.schedule.id == id)
+    }
+}
+
+/// The row, and its copy in memory.
+pub(crate) struct Remembered {
+    db: Arc<TxnDb>,
+    state: Mutex<State>,
+    writing: tokio::sync::Mutex<()>,
+}
+
+impl Remembered {
+    pub(crate) async fn load(db: &Arc<TxnDb>) -> Result<Arc<Remembered>> {
+        let state = match db.view(db.snapshot_ts()).get(&key()).await? {
+            Some(row) => serde_json::from_slice(&row)
+                .map_err(|_| storage::Error::Malformed { what: "state of backups" })?,
+            None => State::default(),
+        };
+        Ok(Arc::new(Remembered {
+            db: db.clone(),
+            state: Mutex::new(state),
+            writing: tokio::sync::Mutex::new(()),
+        }))
+    }
+
+    pub(crate) fn get(&self) -> State {
+        self.state.lock().clone()
+    }
+
+    /// Commits a change, whoever has stopped waiting.
+    pub(crate) fn change<T: Send + 'static>(
+        self: &Arc<Self>,
+        change: impl FnOnce(&mut State) -> Result<T> + Send + 'static,
+    ) -> ToTheEnd<Result<T>> {
+        let own = self.clone();
+        ToTheEnd::new(async move {
+            let _in_order = own.writing.lock().await;
+            let mut state = own.get();
+            let answer = change(&mut state)?;
+            let mut txn = own.db.begin(TxnOptions::default());
+            txn.start_statement();
+            txn.put(key(), serde_json::to_vec(&state).expect("the state is plain data").into());
+            txn.commit().await?;
+            *own.state.lock() = state;
+            Ok(answer)
+        })
+    }
+}
+
+fn key() -> Key {
+    [table_prefix(SID, 0), vec![0]].concat().into()
+}
+
+/// All keys that a backup of the cluster holds.
+pub(crate) fn everything_else() -> Vec<Span> {
+    let (all, own) = (txn::lasting(), table_prefix(SID, 0));
+    let hi = prefix_end(&own);
+    // Without the index number, a zero: a bound that ends in one stands for the end of a key.
+    vec![Span { lo: all.lo, hi: own[..own.len() - 1].to_vec() }, Span { lo: hi, hi: all.hi }]
+}

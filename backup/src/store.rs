@@ -1,0 +1,131 @@
+//! Files by name at a `location`: in a `folder`, or in an object store. A file is there whole or not at all.
+
+mod folder;
+mod location;
+
+pub(crate) use location::Location;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use object_store::{ObjectStore, ObjectStoreExt, PutMode};
+use storage::Ts;
+
+use crate::{Error, Result, Work};
+
+/// See the module.
+pub(crate) struct Store {
+    name: String,
+    kind: Kind,
+}
+
+enum Kind {
+    Folder(PathBuf),
+    Bucket(Arc<dyn ObjectStore>),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Listed {
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+    /// By the store's clock.
+    pub(crate) written: Ts,
+}
+
+impl Store {
+    pub(crate) fn open(location: &Location) -> Result<Store> {
+        let kind = match location {
+            Location::Folder(path) => Kind::Folder(path.clone()),
+            Location::Bucket(bucket) => {
+                let prefix = Path::parse(&bucket.prefix).map_err(|error| Error::Wrong(error.to_string()))?;
+                Kind::Bucket(Arc::new(PrefixStore::new(bucket.connect()?, prefix)))
+            }
+        };
+        Ok(Store { name: location.name(), kind })
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// A file as messages call it.
+    pub(crate) fn show(&self, file: &str) -> String {
+        format!("{}/{file}", self.name)
+    }
+
+    /// Durable on return. With `PutMode::Create` a file that is there stays as it is.
+    pub(crate) fn put(&self, work: &Work, file: &str, bytes: Vec<u8>, mode: PutMode) -> Result<()> {
+        work.check()?;
+        match &self.kind {
+            Kind::Folder(root) => folder::put(&root.join(file), &bytes, mode == PutMode::Create),
+            Kind::Bucket(bucket) => work.wait(async {
+                match bucket.put_opts(&Path::from(file), bytes.into(), mode.into()).await {
+                    Ok(_) | Err(object_store::Error::AlreadyExists { .. }) => Ok(()),
+                    Err(error) => Err(self.failed("write", file, error)),
+                }
+            }),
+        }
+    }
+
+    /// `None` for each that is not there. An object store is asked for all of them at once.
+    pub(crate) fn get(&self, work: &Work, files: &[&str]) -> Result<Vec<Option<Vec<u8>>>> {
+        work.check()?;
+        let bucket = match &self.kind {
+            Kind::Folder(root) => return files.iter().map(|file| folder::get(&root.join(file))).collect(),
+            Kind::Bucket(bucket) => bucket,
+        };
+        let get = async |file: &&str| {
+            let read = async { bucket.get(&Path::from(*file)).await?.bytes().await };
+            match read.await {
+                Ok(bytes) => Ok(Some(bytes.into())),
+                Err(object_store::Error::NotFound { .. }) => Ok(None),
+                Err(error) => Err(self.failed("read", file, error)),
+            }
+        };
+        work.wait(futures::future::try_join_all(files.iter().map(get)))
+    }
+
+    /// All files below a folder, in any order.
+    pub(crate) fn list(&self, work: &Work, folder: &str) -> Result<Vec<Listed>> {
+        work.check()?;
+        match &self.kind {
+            Kind::Folder(root) => {
+                let mut found = vec![];
+                folder::list(root, folder, &mut found).map(|()| found)
+            }
+            Kind::Bucket(bucket) => {
+                let listed = bucket.list(Some(&Path::from(folder))).map_ok(|object| Listed {
+                    name: object.location.to_string(),
+                    bytes: object.size,
+                    written: Ts::from_millis(object.last_modified.timestamp_millis().max(0) as u64),
+                });
+                work.wait(listed.map_err(|error| self.failed("list", folder, error)).try_collect())
+            }
+        }
+    }
+
+    /// One that is gone already is no error.
+    pub(crate) fn remove(&self, work: &Work, files: &[&str]) -> Result<()> {
+        let bucket = match &self.kind {
+            Kind::Folder(root) => {
+                return files
+                    .iter()
+                    .try_for_each(|file| work.check().and_then(|()| folder::remove(&root.join(file))));
+            }
+            Kind::Bucket(bucket) => bucket,
+        };
+        let paths: Vec<_> = files.iter().map(|file| Ok(Path::from(*file))).collect();
+        let removed = bucket.delete_stream(stream::iter(paths).boxed()).map(|removed| match removed {
+            Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(self.failed("remove files of", "", error)),
+        });
+        work.wait(removed.try_collect())
+    }
+
+    fn failed(&self, op: &'static str, file: &str, source: object_store::Error) -> Error {
+        Error::Store { op, file: self.show(file), source: Box::new(source) }
+    }
+}

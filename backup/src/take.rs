@@ -1,0 +1,183 @@
+//! Taking a backup: the rows of one timestamp, as versions, in `parts` that are made of `chunk`s. It gives way (`pace`).
+//!
+//! An incremental backup reads all rows too, and writes those that are newer than its parent. Rows that are gone have left
+//! no trace, once garbage collection has passed. So each chunk of the parent is compared by the sum of its keys:
+//! - the rows that are not newer have all its keys: rows were only added;
+//! - all rows together have its keys: rows were only changed;
+//! - otherwise some may be gone, and the chunk is written whole.
+//!
+//! That asks nothing of the time between two backups: no history is kept for it, and any node can take the next one.
+
+pub(crate) mod chunk;
+mod pace;
+pub(crate) mod parts;
+
+use std::collections::{HashSet, VecDeque};
+
+use parking_lot::Mutex;
+use storage::engine::Span;
+use storage::{Ts, mvcc};
+use txn::{Export, KvBlock};
+
+use crate::manifest::Part;
+use crate::{Error, Manifest, Repository, Result, Work};
+use chunk::{Chunk, KeySum};
+use pace::Pace;
+use parts::{CHUNK_BYTES, Parts};
+
+/// A chunk of the parent that has grown to this is written whole without a look at its end.
+const MOST_UNDECIDED: usize = 32 * CHUNK_BYTES;
+/// Rows between two looks up from the work.
+const LOOK_UP_EVERY: u64 = 128;
+
+/// How far a backup has come.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) entries_read: u64,
+    pub(crate) bytes_written: u64,
+    pub(crate) key: Vec<u8>,
+}
+
+/// What goes into one backup.
+pub(crate) struct Source<'b> {
+    pub(crate) export: &'b Export,
+    /// Ascending, apart from each other.
+    pub(crate) spans: &'b [Span],
+    pub(crate) parent: Option<&'b Manifest>,
+}
+
+/// Writes the parts of `manifest`, which has none yet, and then the manifest.
+pub(crate) fn take(
+    work: &Work,
+    repository: &Repository,
+    source: &Source<'_>,
+    mut manifest: Manifest,
+    progress: &Mutex<Progress>,
+) -> Result<Manifest> {
+    let parts = Parts::new(work, repository, &manifest.id);
+    let mut comparison = Comparison::new(Parent::new(work, repository, source.parent), parts)?;
+    let (mut pace, mut entries_read) = (Pace::new(), 0);
+    for span in source.spans {
+        source.export.rows(span, |key, value| {
+            entries_read += 1;
+            if entries_read % LOOK_UP_EVERY == 0 {
+                let bytes_written = comparison.parts.written.iter().map(|part| part.bytes).sum();
+                *progress.lock() = Progress { entries_read, bytes_written, key: key.to_vec() };
+                work.check()?;
+                pace.rest();
+            }
+            comparison.add(key, value)
+        })?;
+    }
+    manifest.parts = comparison.finish()?;
+    check_files(work, repository, &manifest)?;
+    let json = serde_json::to_vec(&manifest).expect("a manifest is plain data");
+    repository.put(work, &manifest.id.manifest_file(), &json)?;
+    Ok(manifest)
+}
+
+/// Whether all parts are there, by their names: `prune` takes those of a backup that has stalled for leftovers.
+pub(crate) fn check_files(work: &Work, repository: &Repository, backup: &Manifest) -> Result<()> {
+    let listed = repository.store.list(work, &backup.id.folder())?;
+    let listed: HashSet<String> = listed.into_iter().map(|file| file.name).collect();
+    let mut files =
+        (0..backup.parts.len()).flat_map(|part| [backup.id.rows_file(part), backup.id.chunks_file(part)]);
+    match files.find(|file| !listed.contains(file)) {
+        Some(file) => Err(Error::Missing { file: repository.store.show(&file) }),
+        None => Ok(()),
+    }
+}
+
+/// The chunks of the parent, if there is one, part after part.
+struct Parent<'b> {
+    work: &'b Work,
+    repository: &'b Repository,
+    backup: Option<&'b Manifest>,
+    next_part: usize,
+    chunks: VecDeque<Chunk>,
+}
+
+impl<'b> Parent<'b> {
+    fn new(work: &'b Work, repository: &'b Repository, backup: Option<&'b Manifest>) -> Parent<'b> {
+        Parent { work, repository, backup, next_part: 0, chunks: VecDeque::new() }
+    }
+
+    fn next_if(&mut self, is_wanted: impl FnOnce(&mut Chunk) -> bool) -> Result<Option<Chunk>> {
+        if self.chunks.is_empty()
+            && let Some(backup) = self.backup.filter(|backup| self.next_part < backup.parts.len())
+        {
+            self.chunks = Chunk::of_part(self.work, self.repository, backup, self.next_part)?.into();
+            self.next_part += 1;
+        }
+        Ok(self.chunks.pop_front_if(is_wanted))
+    }
+}
+
+/// Today's rows beside the parent's chunks.
+struct Comparison<'b> {
+    parent: Parent<'b>,
+    since: Ts,
+    parts: Parts<'b>,
+    /// The parent's chunk in which the rows lie, until it is decided how they are written.
+    undecided: Option<Chunk>,
+    rows: KvBlock,
+    all_keys: KeySum,
+    old_keys: KeySum,
+}
+
+impl<'b> Comparison<'b> {
+    fn new(mut parent: Parent<'b>, mut parts: Parts<'b>) -> Result<Comparison<'b>> {
+        let (since, undecided) =
+            (parent.backup.map_or(Ts::ZERO, |backup| backup.ts), parent.next_if(|_| true)?);
+        if undecided.is_none() {
+            parts.turn(&[], true)?;
+        }
+        let (all_keys, old_keys) = Default::default();
+        Ok(Comparison { parent, since, parts, undecided, rows: KvBlock::new(), all_keys, old_keys })
+    }
+
+    fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let (user, ts) = mvcc::split(key)?;
+        self.leave_chunks(|next| &next.first[..] <= user)?;
+        if self.undecided.is_none() {
+            return self.parts.add(user, (key, value), true);
+        }
+        self.rows.push(key, value);
+        self.all_keys.add(user);
+        if ts <= self.since {
+            self.old_keys.add(user);
+        }
+        if self.rows.bytes() >= MOST_UNDECIDED { self.decide(|_| true) } else { Ok(()) }
+    }
+
+    fn finish(mut self) -> Result<Vec<Part>> {
+        self.leave_chunks(|_| true)?;
+        self.end_chunk()?;
+        self.parts.finish()
+    }
+
+    fn leave_chunks(&mut self, has_begun: impl Fn(&Chunk) -> bool) -> Result<()> {
+        while let Some(next) = self.parent.next_if(|next| has_begun(next))? {
+            self.end_chunk()?;
+            self.undecided = Some(next);
+        }
+        Ok(())
+    }
+
+    fn end_chunk(&mut self) -> Result<()> {
+        let today = [self.all_keys, self.old_keys];
+        self.decide(|chunk| !today.contains(&chunk.keys))
+    }
+
+    fn decide(&mut self, is_whole: impl FnOnce(&Chunk) -> bool) -> Result<()> {
+        let Some(chunk) = self.undecided.take() else { return Ok(()) };
+        self.parts.turn(&chunk.first, is_whole(&chunk))?;
+        for (key, value) in self.rows.iter() {
+            let (user, ts) = mvcc::split(key)?;
+            self.parts.add(user, (key, value), ts > self.since)?;
+        }
+        self.rows.clear();
+        (self.all_keys, self.old_keys) = Default::default();
+        Ok(())
+    }
+}

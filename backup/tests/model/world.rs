@@ -1,0 +1,211 @@
+//! A running node with its backups, a folder for them, and what the store has held after each commit.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use backup::{
+    Contents, Features, GivenUp, Image, Manifest, Moment, Order, Place, Repository, Schedule, Service, Work,
+};
+use bytes::Bytes;
+use cluster::{Node, NodeOptions, SystemEnv};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use storage::Ts;
+use storage::engine::mem::MemEngine;
+use storage::engine::{AnyEngine, Engine as _};
+use storage::key::{prefix_span, table_prefix};
+use storage::log::{LogOptions, RaftLog};
+use storage::vfs::SimVfs;
+use txn::{Limits, Span, TxnDb, TxnOptions};
+
+pub(crate) type Rows = BTreeMap<Vec<u8>, Bytes>;
+
+/// The table whose rows give spans up: the key's number is a table, the row empty.
+pub(crate) const GIVEN_UP: u64 = 4;
+pub(crate) const TABLES: [u64; 3] = [100, 101, 102];
+const HOUR: Duration = Duration::from_secs(3600);
+
+pub(crate) struct World {
+    disk: (SimVfs, MemEngine),
+    pub(crate) node: Arc<Node>,
+    pub(crate) db: Arc<TxnDb>,
+    pub(crate) service: Arc<Service>,
+    pub(crate) dir: tempfile::TempDir,
+    pub(crate) place: Place,
+    pub(crate) rows: Rows,
+    pub(crate) past: Vec<(Ts, Rows)>,
+    pub(crate) random: StdRng,
+    clock: Duration,
+}
+
+struct NoFeatures;
+
+impl Features for NoFeatures {
+    fn in_use(&self) -> Vec<String> {
+        vec![]
+    }
+
+    fn is_known(&self, _: &str) -> bool {
+        false
+    }
+}
+
+pub(crate) fn key(table: u64, number: u32) -> Vec<u8> {
+    [table_prefix(table, 0), number.to_be_bytes().to_vec()].concat()
+}
+
+pub(crate) fn table(table: u64) -> Span {
+    prefix_span(&table_prefix(table, 0))
+}
+
+async fn start((vfs, engine): &(SimVfs, MemEngine)) -> (Arc<Node>, Arc<TxnDb>, Arc<Service>) {
+    let log = RaftLog::open(Arc::new(vfs.clone()), Path::new("log"), LogOptions::default()).unwrap();
+    let engine = Arc::new(AnyEngine::from(engine.clone()));
+    let node = Node::start(NodeOptions::default(), engine, log, Arc::new(SystemEnv::default())).unwrap();
+    // Commits of some thousand rows are large ones.
+    let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1, buffer_bytes: 256 << 10, ..Limits::default() };
+    let db = TxnDb::new(node.leader().unwrap(), limits).unwrap();
+    let service = Service::open(db.clone(), Arc::new(NoFeatures)).await.unwrap();
+    service.start();
+    (node, db, service)
+}
+
+impl World {
+    pub(crate) async fn new(seed: u64) -> World {
+        let (disk, dir) = ((SimVfs::new(seed), MemEngine::new()), tempfile::tempdir().unwrap());
+        let (node, db, service) = start(&disk).await;
+        let place =
+            Place { location: dir.path().join("backups").display().to_string(), passphrase_file: None };
+        let (random, clock) = (StdRng::seed_from_u64(seed), Duration::ZERO);
+        World { disk, node, db, service, dir, place, rows: Rows::new(), past: vec![], random, clock }
+    }
+
+    pub(crate) fn folder(&self) -> PathBuf {
+        PathBuf::from(&self.place.location)
+    }
+
+    /// The node first: the archive gets no last turn.
+    pub(crate) async fn restart(&mut self) {
+        self.node.shutdown().unwrap();
+        self.service.stop().await;
+        (self.node, self.db, self.service) = start(&self.disk).await;
+    }
+
+    pub(crate) async fn commit(&mut self, writes: impl IntoIterator<Item = (Vec<u8>, Option<Bytes>)>) {
+        let mut txn = self.db.begin(TxnOptions::default());
+        txn.start_statement();
+        for (key, row) in writes {
+            match row {
+                Some(row) => {
+                    txn.put(key.clone().into(), row.clone());
+                    self.rows.insert(key, row);
+                }
+                None => {
+                    txn.delete(key.clone().into());
+                    self.rows.remove(&key);
+                }
+            }
+            txn.spill_if_needed().await.unwrap();
+        }
+        let ts = txn.commit().await.unwrap().ts;
+        self.past.extend(ts.map(|ts| (ts, self.rows.clone())));
+    }
+
+    pub(crate) fn row(&mut self, bytes: usize) -> Option<Bytes> {
+        let mut row = vec![0; bytes];
+        self.random.fill(&mut row[..]);
+        Some(row.into())
+    }
+
+    /// Single keys of all tables, or a run of keys of one; written or deleted.
+    pub(crate) async fn change_something(&mut self) {
+        let (first, deletes) = (self.random.random_range(0..3000), self.random.random_bool(0.4));
+        let keys: Vec<_> = match self.random.random_range(0..6) {
+            table @ 0..3 => {
+                (first..first + self.random.random_range(1..2000)).map(|n| key(TABLES[table], n)).collect()
+            }
+            _ => TABLES.map(|table| key(table, self.random.random_range(0..5000))).into(),
+        };
+        let writes: Vec<_> =
+            keys.into_iter().map(|key| (key, if deletes { None } else { self.row(200) })).collect();
+        self.commit(writes).await;
+    }
+
+    /// All that nobody holds.
+    pub(crate) async fn collect_garbage(&mut self) {
+        self.clock += HOUR;
+        self.db.advance_gc(self.clock).await.unwrap();
+        self.db.collect_garbage().await.unwrap();
+        self.node.engine().compact(&txn::lasting()).unwrap();
+    }
+
+    pub(crate) async fn back_up(&self, incremental: bool) -> Manifest {
+        let order =
+            Order { place: self.place.clone(), incremental, database: None, pid: None, schedule: None };
+        self.service.take(order).await.unwrap()
+    }
+
+    /// Returns when its first backup is there.
+    pub(crate) async fn schedule(&self) {
+        let (name, place) = ("hourly".to_owned(), self.place.clone());
+        let schedule =
+            Schedule { id: 1, name, place, every: HOUR, full_every: HOUR, keep: HOUR, archive: true };
+        self.service.add_schedule(schedule).await.unwrap();
+        until(|| self.service.schedules()[0].last_backup.is_some()).await;
+    }
+
+    pub(crate) async fn archived(&self) {
+        let last = self.past.last().map(|(ts, _)| *ts);
+        until(|| self.service.schedules()[0].archived_until >= last).await;
+    }
+
+    pub(crate) async fn with<T: Send + 'static>(
+        &self,
+        then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
+    ) -> backup::Result<T> {
+        let place = self.place.clone();
+        Work::run(move |work| then(work, Repository::open(work, &place, Arc::new(NoFeatures))?)).await
+    }
+
+    pub(crate) async fn image(&self, at: Option<Ts>) -> backup::Result<Image> {
+        let read = |key: &[u8], _: &[u8]| Ok(table(u32::from_be_bytes(*key.last_chunk().unwrap()).into()));
+        let (given_up, scratch) = (GivenUp { records: table(GIVEN_UP), read }, self.dir.path().to_owned());
+        self.with(move |work, repository| {
+            let plan = Contents::read(work, &repository)?.plan(&Moment { at, ..Moment::default() })?;
+            Image::open(work, Arc::new(repository), plan, &given_up, &scratch)
+        })
+        .await
+    }
+
+    pub(crate) async fn restored(&self, at: Option<Ts>, span: Span) -> backup::Result<Rows> {
+        let mut rows = self.image(at).await?.rows(span);
+        Work::run(move |work| {
+            let mut found = Rows::new();
+            while rows.advance(work)? {
+                let (key, row) = rows.current()?;
+                assert!(found.last_key_value().is_none_or(|(last, _)| &last[..] < key), "keys ascend");
+                found.insert(key.to_vec(), Bytes::copy_from_slice(row));
+            }
+            Ok(found)
+        })
+        .await
+    }
+
+    /// The state after each commit from this one on is what the files give for its timestamp.
+    pub(crate) async fn check_past(&self, first: usize) {
+        for (number, (ts, rows)) in self.past.iter().enumerate().skip(first) {
+            assert!(
+                self.restored(Some(*ts), txn::lasting()).await.unwrap() == *rows,
+                "after commit {number}"
+            );
+        }
+    }
+}
+
+pub(crate) async fn until(is_true: impl Fn() -> bool) {
+    while !is_true() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
