@@ -5,8 +5,9 @@ COPY . .
 RUN CARGO_TARGET_DIR=/target make build
 
 FROM debian:bookworm-slim
-# The C++ runtime is RocksDB's; curl is for the health check.
-RUN apt-get update && apt-get install -y --no-install-recommends libstdc++6 curl && rm -rf /var/lib/apt/lists/* \
+# The C++ runtime is RocksDB's; curl is for the health check, the certificates for object stores.
+RUN apt-get update && apt-get install -y --no-install-recommends libstdc++6 curl ca-certificates \
+    && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 10001 --home-dir /data phantomdb && install -d -o phantomdb -m 0700 /data
 COPY --from=build /target/release/phantomdb /usr/local/bin/phantomdb
 USER 10001

@@ -24,6 +24,11 @@ pub enum Command {
     /// Show a cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Take a backup, or look after those at a location
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Make a new data directory from backups
+    Restore(Restore),
     /// Make a stopped node a cluster of its own, after the others are lost
     Recover(Recover),
     /// Print the script that completes commands and options in a shell
@@ -109,4 +114,80 @@ pub struct Recover {
     /// Do it; without this the command only says what may be lost
     #[arg(long)]
     pub accept_data_loss: bool,
+}
+
+#[derive(Subcommand)]
+pub enum BackupCommand {
+    /// Have a running server write a backup; location and passphrase file are the server's
+    Create(CreateBackup),
+    /// List the backups, and the times that can be restored
+    List {
+        #[command(flatten)]
+        place: BackupPlace,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Read every file; fails if one is damaged or missing
+    Verify {
+        #[command(flatten)]
+        place: BackupPlace,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Remove what only older moments need; the newest backup stays
+    Prune {
+        #[command(flatten)]
+        place: BackupPlace,
+        /// How far back a restore shall reach, like 7d
+        #[arg(long, value_name = "TIME")]
+        keep: String,
+    },
+}
+
+#[derive(clap::Args)]
+pub struct BackupPlace {
+    /// A folder, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
+    pub location: String,
+    /// A file with the passphrase that encrypts the backups
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<String>,
+}
+
+#[derive(clap::Args)]
+pub struct CreateBackup {
+    #[command(flatten)]
+    pub place: BackupPlace,
+    /// Only this database [default: the whole cluster]
+    #[arg(long, value_name = "NAME")]
+    pub database: Option<String>,
+    /// Only what has changed since the last backup there
+    #[arg(long)]
+    pub incremental: bool,
+    /// Any node, and a superuser; the password may be in PGPASSWORD
+    #[arg(long, value_name = "URL", default_value = "postgres://postgres@127.0.0.1:5432/postgres")]
+    pub url: String,
+    /// Use TLS, and trust this certificate: certs/server.crt of the data directory, or an authority's
+    #[arg(long, value_name = "FILE")]
+    pub server_cert: Option<PathBuf>,
+}
+
+#[derive(clap::Args)]
+pub struct Restore {
+    /// Where the backups are: a folder, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
+    #[arg(long, value_name = "LOCATION")]
+    pub from: String,
+    /// The moment, like '2026-12-23 10:15:07', in UTC unless it has an offset [default: the newest there is]
+    #[arg(long, value_name = "TIME")]
+    pub to: Option<String>,
+    /// Begin with this backup; without --to, restore just that
+    #[arg(long, value_name = "ID")]
+    pub backup: Option<String>,
+    /// A file with the passphrase of encrypted backups
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<String>,
+    /// The directory to make; it must be empty
+    #[arg(long, env = "PHANTOMDB_DATA_DIR", value_name = "DIR")]
+    pub data_dir: PathBuf,
 }

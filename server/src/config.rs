@@ -436,7 +436,7 @@ fn authentication_timeout(text: &str) -> Result<Duration, ConfigError> {
 }
 
 /// A time with a unit of PostgreSQL's settings.
-fn time(name: &str, text: &str) -> Result<Duration, ConfigError> {
+pub(crate) fn time(name: &str, text: &str) -> Result<Duration, ConfigError> {
     let bad = || ConfigError(format!("{name}: \"{text}\" is not a time with unit like 10min"));
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let number: u64 = text[..digits].parse().map_err(|_| bad())?;

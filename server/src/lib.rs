@@ -1,6 +1,7 @@
 //! The outside of PhantomDB: the PostgreSQL wire protocol, HTTP, the command line, configuration.
 //!
 //! - `access`: the rules of who may come in.
+//! - `backups`: what SQL and the command line ask of the crate `backup`.
 //! - `caller`: what steps of sagas say to other systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
@@ -15,6 +16,7 @@
 //! - `start`: everything together, the status block, the drain at the end. `reload`: the configuration changes meanwhile.
 
 mod access;
+pub mod backups;
 mod caller;
 pub mod cli;
 pub mod config;

@@ -4,7 +4,7 @@ use clap::Parser;
 use server::cli::{Cli, Command, Demo};
 use server::config::Options;
 use server::start::{self, StartError};
-use server::{machine, manual, operate, recover};
+use server::{backups, machine, manual, operate, recover};
 use std::io::Write;
 use std::process::ExitCode;
 
@@ -21,6 +21,8 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo(*options),
         Command::Node(command) => block_on(operate::node(command)),
         Command::Cluster(command) => block_on(operate::cluster(command)),
+        Command::Backup(command) => block_on(backups::commands::run(command)),
+        Command::Restore(options) => block_on(backups::restore::run(options)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),
         Command::Completions { shell } => print(&manual::completions(shell)),
         Command::ManPages { dir } => manual::write_pages(&dir),

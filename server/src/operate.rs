@@ -121,7 +121,7 @@ fn has_followed(status: &Status, id: NodeId, ordered: MemberState) -> Result<boo
     }
 }
 
-fn json(value: &impl serde::Serialize) -> Result<String, StartError> {
+pub(crate) fn json(value: &impl serde::Serialize) -> Result<String, StartError> {
     Ok(serde_json::to_string_pretty(value).map_err(failed)? + "\n")
 }
 
@@ -145,8 +145,6 @@ fn summary(status: &Status) -> String {
 }
 
 pub(crate) fn table(nodes: &[NodeStatus]) -> String {
-    let head =
-        ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version"].map(str::to_owned);
     let row = |node: &NodeStatus| {
         [
             node.id.0.to_string(),
@@ -165,11 +163,19 @@ pub(crate) fn table(nodes: &[NodeStatus]) -> String {
             node.lag.map_or("?".to_owned(), |lag| lag.to_string()),
             node.version.clone(),
         ]
-        .map(|cell| if cell.is_empty() { "-".to_owned() } else { cell.escape_debug().to_string() })
     };
-    let rows: Vec<_> = [head].into_iter().chain(nodes.iter().map(row)).collect();
+    columns(
+        ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version"],
+        nodes.iter().map(row),
+    )
+}
+
+/// Lines of cells, one below the other.
+pub(crate) fn columns<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let shown = |cell: String| if cell.is_empty() { "-".to_owned() } else { cell.escape_debug().to_string() };
+    let rows: Vec<_> = [head.map(str::to_owned)].into_iter().chain(rows.map(|row| row.map(shown))).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
-    let line = |row: &[String; 9]| {
+    let line = |row: &[String; N]| {
         let cells = row.iter().enumerate().map(|(column, cell)| format!("{cell:<0$}  ", width(column)));
         cells.collect::<String>().trim_end().to_owned() + "\n"
     };

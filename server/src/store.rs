@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `STORE` | `phantomdb-store <format>`: 1 or 2. Written when the first start is done |
 //! | `FEATURES` | for each feature that a reader must know, of its catalog or `cluster`, a line: its name, a blank, the version of PhantomDB that named it |
+//! | `RESTORING` | nothing: a restore has begun and not ended |
 //!
 //! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
 //! changes. So a directory becomes format 2 when it is opened; nothing else in it has to change for that.
@@ -20,7 +21,8 @@ use storage::vfs::{RealVfs, Vfs, read_file, replace_file};
 const WORD: &str = "phantomdb-store";
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The directory is a member's. A build that does not know that would take it for the whole database.
-const CLUSTER: &str = "cluster";
+pub(crate) const CLUSTER: &str = "cluster";
+pub(crate) const RESTORING: &str = "RESTORING";
 
 /// The features that this build can read.
 pub(crate) fn known() -> impl Iterator<Item = &'static str> {
@@ -51,6 +53,9 @@ struct State {
 impl Store {
     /// Refuses what a newer version wrote, and what is no data directory.
     pub(crate) fn open(dir: &Path) -> Result<Store, String> {
+        if read(&dir.join(RESTORING))?.is_some() {
+            return Err(format!("the restore into {} has not ended: run it again", dir.display()));
+        }
         let format = match read(&dir.join("STORE"))? {
             None => None,
             Some(text) => Some(format_of(dir, &text)?),
@@ -70,9 +75,16 @@ impl Store {
         let state = State { is_new: format.is_none(), features };
         let store = Store { dir: dir.to_owned(), state: Mutex::new(state) };
         if format == Some(Format::One) {
-            store.write_format().map_err(|error| error.to_string())?;
+            write_format(dir).map_err(|error| error.to_string())?;
         }
         Ok(store)
+    }
+
+    /// A restore has made the directory whole. Its first start names the features.
+    pub(crate) fn restored(dir: &Path) -> storage::Result<()> {
+        write_format(dir)?;
+        RealVfs.remove(&dir.join(RESTORING))?;
+        RealVfs.sync_dir(dir)
     }
 
     #[cfg(test)]
@@ -84,15 +96,10 @@ impl Store {
     pub(crate) fn complete(&self) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.is_new {
-            self.write_format()?;
+            write_format(&self.dir)?;
             state.is_new = false;
         }
         Ok(())
-    }
-
-    fn write_format(&self) -> storage::Result<()> {
-        let text = format!("{WORD} {}\n", Format::Two as u32);
-        replace_file(&RealVfs, &self.dir.join("STORE"), text.as_bytes())
     }
 
     /// The directory has become a member's, whose data may come without a first start.
@@ -122,6 +129,11 @@ impl Requirements for Store {
     fn require(&self, feature: &'static Feature) -> storage::Result<()> {
         self.name(feature.name)
     }
+}
+
+fn write_format(dir: &Path) -> storage::Result<()> {
+    let text = format!("{WORD} {}\n", Format::Two as u32);
+    replace_file(&RealVfs, &dir.join("STORE"), text.as_bytes())
 }
 
 /// `None`: there is no such file.

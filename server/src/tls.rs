@@ -74,7 +74,7 @@ pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<
 }
 
 /// At least one.
-fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+pub(crate) fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let all: Vec<_> = CertificateDer::pem_file_iter(file)
         .and_then(Iterator::collect)
         .map_err(|error| fault(file, error))?;

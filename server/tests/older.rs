@@ -1,7 +1,8 @@
 //! Data directories of earlier builds, kept in `older/` with what those builds answered (`make.sh` tells how). This one
-//! opens them whole and answers the same.
+//! opens them whole and answers the same. So it does with their backups (`make-backup.sh`).
 
 use crate::support::{connect, options};
+use server::cli::Restore;
 use server::start::Server;
 use std::fmt::Write as _;
 use std::fs;
@@ -38,26 +39,54 @@ fn unpack(name: &str, into: &Path) {
     assert!(status.success());
 }
 
+/// Of the kept files with an ending; at least one.
+fn names(ending: &str) -> Vec<String> {
+    let files = fs::read_dir(kept()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let names: Vec<String> = files.filter_map(|name| Some(name.strip_suffix(ending)?.to_owned())).collect();
+    assert!(!names.is_empty());
+    names
+}
+
+async fn answers_as(name: &str, client: &Client) {
+    let mut answers = String::new();
+    for question in fs::read_to_string(kept().join("questions.sql")).unwrap().lines() {
+        answers += &ask(client, question).await;
+    }
+    let expected = fs::read_to_string(kept().join(format!("{name}.answers"))).unwrap();
+    let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
+    assert_eq!(differs, None, "{name}: now and then");
+    assert_eq!(answers.len(), expected.len(), "{name}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_of_earlier_builds_are_restored() {
+    for name in names(".backups.tar.gz") {
+        let dir = tempfile::tempdir().unwrap();
+        unpack(&format!("{name}.backups"), dir.path());
+        let [from, passphrase, data] =
+            ["backups", "passphrase", "data"].map(|name| dir.path().join(name).display().to_string());
+        let restore = Restore {
+            from,
+            to: None,
+            backup: None,
+            passphrase_file: Some(passphrase),
+            data_dir: data.clone().into(),
+        };
+        server::backups::restore::run(restore).await.unwrap();
+        let server = Server::start(&options(data.as_ref()).load().unwrap()).await.unwrap();
+        answers_as("d27c04f", &connect(&server).await).await;
+        server.shutdown().await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn directories_of_earlier_builds_answer_as_they_did() {
-    let questions = fs::read_to_string(kept().join("questions.sql")).unwrap();
-    let files = fs::read_dir(kept()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let names: Vec<String> =
-        files.filter_map(|name| Some(name.strip_suffix(".answers")?.to_owned())).collect();
-    assert!(!names.is_empty());
-    for name in names {
+    for name in names(".answers") {
         let dir = tempfile::tempdir().unwrap();
         unpack(&name, dir.path());
         let server = Server::start(&options(dir.path()).load().unwrap()).await.unwrap();
         let client = connect(&server).await;
-        let mut answers = String::new();
-        for question in questions.lines() {
-            answers += &ask(&client, question).await;
-        }
-        let expected = fs::read_to_string(kept().join(format!("{name}.answers"))).unwrap();
-        let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
-        assert_eq!(differs, None, "{name}: now and then");
-        assert_eq!(answers.len(), expected.len(), "{name}");
+        answers_as(&name, &client).await;
         // What the catalog has had at the start is named now, and builds of that time stay out.
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!(file("STORE"), "phantomdb-store 2\n");

@@ -61,9 +61,14 @@ fn options_are_up_to_date() {
     for option in status.into_iter().flat_map(Command::get_arguments) {
         let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
     }
-    page += "\n## `phantomdb recover`\n\n| Option | Meaning |\n|---|---|\n";
-    for option in options("recover") {
-        let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
+    let backups = cli.find_subcommand("backup").into_iter().flat_map(Command::get_subcommands);
+    let backups = backups.map(|command| (format!("backup {} LOCATION", command.get_name()), command));
+    let others = ["restore", "recover"].map(|name| (name.to_owned(), cli.find_subcommand(name).unwrap()));
+    for (name, command) in backups.chain(others) {
+        page += &format!("\n## `phantomdb {name}`\n\n| Option | Meaning |\n|---|---|\n");
+        for option in command.get_arguments().filter(|option| !option.is_positional()) {
+            let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
+        }
     }
     check("options.md", &page);
 }

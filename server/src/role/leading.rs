@@ -1,13 +1,14 @@
-//! The upper half of the database for one lease: transactions, SQL, sessions, jobs and sagas. It is made from the replicated
+//! The upper half of the database for one lease: transactions, SQL, sessions, jobs, sagas and backups. It is made from the replicated
 //! state alone, as after a restart, and nothing of it outlives the lease.
 
 use super::Role;
 use super::view::sql_options;
+use crate::backups::LeaderBackups;
 use crate::caller::HttpCaller;
 use crate::config::Authentication;
 use crate::password;
 use cluster::{Leader, Lease, ProposeError};
-use sql::node::SqlNode;
+use sql::node::{SqlNode, SqlOptions};
 use sql::shared::Sessions;
 use sql::shared::hub::Places;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub(crate) struct Leading {
     pub(crate) sql: Arc<SqlNode>,
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) lease: Arc<Lease>,
+    backups: Arc<LeaderBackups>,
     is_leaving: AtomicBool,
 }
 
@@ -40,18 +42,22 @@ impl Leading {
         let db =
             tokio::task::spawn_blocking(move || TxnDb::new(own, limits)).await.map_err(|e| e.to_string())?;
         let db = db.map_err(|e| format!("transactions: {e}"))?;
-        let sql = sql::start(db, sql_options(&role.node)).await.map_err(|e| format!("the catalog: {e}"))?;
+        let backups = LeaderBackups::open(&db, &role.node.store, &config.data_dir).await;
+        let backups = backups.map_err(|e| format!("backups: {e}"))?;
+        let options = SqlOptions { backups: Some(backups.clone()), ..sql_options(&role.node) };
+        let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
         let places = Places { all: config.max_connections, reserved: config.reserved_connections };
         let sessions = Sessions::new(places, role.configured.read().clone());
         if leader.has_network() {
             let first = (lease.term().0 % (i32::MAX as u64 / PIDS_A_TERM)) * PIDS_A_TERM;
             sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
         }
-        let leading = Arc::new(Leading { sql, sessions, lease, is_leaving: AtomicBool::new(false) });
+        let leading = Arc::new(Leading { sql, sessions, lease, backups, is_leaving: AtomicBool::new(false) });
         if let Err(error) = leading.complete(role).await {
             leading.end().await;
             return Err(error);
         }
+        leading.backups.service.start();
         sql::saga_runner::start(
             &leading.sql,
             &leading.sessions,
@@ -101,6 +107,7 @@ impl Leading {
         self.sessions.close();
         self.sessions.terminate_all();
         until(DRAIN, || self.sessions.is_empty()).await;
+        self.backups.service.stop().await;
         self.sql.stop().await;
     }
 }

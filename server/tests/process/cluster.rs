@@ -1,6 +1,7 @@
 //! Several nodes as processes: what their clients and their operator see. The protocols themselves are the simulator's.
 
 mod access;
+mod backups;
 mod data;
 mod log;
 mod members;

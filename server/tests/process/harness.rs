@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tempfile::{NamedTempFile, TempDir};
 use tokio_postgres::{Client, Config, NoTls};
 
@@ -155,4 +155,23 @@ pub(crate) async fn value(client: &Client, query: &str) -> String {
         _ => None,
     });
     row.unwrap_or_default()
+}
+
+/// Asks again until there is an answer.
+pub(crate) async fn comes<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = look().await {
+            return found;
+        }
+        assert!(began.elapsed() < PATIENCE, "{what} does not come");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Runs the program to its end: what it prints, or its one line of error.
+pub(crate) fn run(words: &[&str]) -> Result<String, String> {
+    let output = Command::new(binary()).args(words).output().unwrap();
+    let last = String::from_utf8_lossy(&output.stderr).lines().last().unwrap_or_default().to_owned();
+    if output.status.success() { Ok(String::from_utf8(output.stdout).unwrap()) } else { Err(last) }
 }

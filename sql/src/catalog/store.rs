@@ -27,7 +27,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use storage::Ts;
 use storage::engine::{Direction, Span};
-use storage::key::{ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, table_prefix};
+use storage::key::{
+    ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,
+};
 use tokio::sync::{Mutex, Notify};
 use txn::{Key, KvBlock, ReadView, ToTheEnd, Transaction, TxnDb};
 
@@ -383,17 +385,26 @@ pub fn abandoned_key(span: &Span) -> Vec<u8> {
 
 /// The records of such spans that `view` shows, each with its key.
 pub async fn abandoned(view: &ReadView) -> Result<Vec<(Key, Span)>> {
-    let prefix = table_prefix(ABANDONED, 0);
-    let mut scan = view.scan(prefix_span(&prefix), Direction::Forward);
+    let mut scan = view.scan(abandoned_records(), Direction::Forward);
     let (mut block, mut found) = (KvBlock::default(), vec![]);
     while scan.next_block(1024, 1 << 20, &mut block).await.map_err(crate::txn_error)? {
-        for (key, hi) in block.iter() {
-            let lo = KeyReader::new(&key[prefix.len()..]).read_bytes(ColumnOrder::KEY)?;
-            let lo = lo.ok_or_else(|| SqlError::internal("abandoned storage without its first key"))?;
-            found.push((Key::copy_from_slice(key), Span { lo: lo.into_owned(), hi: hi.to_vec() }));
+        for (key, row) in block.iter() {
+            found.push((Key::copy_from_slice(key), read_abandoned(key, row)?));
         }
     }
     Ok(found)
+}
+
+/// The keys of all such records.
+pub fn abandoned_records() -> Span {
+    prefix_span(&table_prefix(ABANDONED, 0))
+}
+
+/// The span that such a record names.
+pub fn read_abandoned(key: &[u8], row: &[u8]) -> storage::Result<Span> {
+    let lo = KeyReader::new(split_table_prefix(key)?.1).read_bytes(ColumnOrder::KEY)?;
+    let lo = lo.ok_or(storage::Error::Malformed { what: "record of abandoned storage" })?;
+    Ok(Span { lo: lo.into_owned(), hi: row.to_vec() })
 }
 
 /// All keys of the catalog itself.

@@ -1,8 +1,8 @@
 //! A node's port is guarded by that node's rules, whoever leads.
 
-use super::nodes::{Nodes, comes};
+use super::nodes::Nodes;
 use crate::process::access::{system_user, who};
-use crate::process::harness::{Server, code, connect, value};
+use crate::process::harness::{Server, code, comes, connect, value};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rules_are_those_of_the_client_s_node_before_and_after_a_failover() {

@@ -1,7 +1,7 @@
 //! Every node has all of the data, however it came.
 
-use super::nodes::{INSECURE, Nodes, comes, metric};
-use crate::process::harness::value;
+use super::nodes::{INSECURE, Nodes, metric};
+use crate::process::harness::{comes, value};
 use futures::TryStreamExt;
 
 const SMALL_RANGES: &[&str] = &["--insecure", "--range-size", "1MiB"];

@@ -1,6 +1,7 @@
 //! The leader's log tells of the clients of other nodes.
 
-use super::nodes::{Nodes, comes};
+use super::nodes::Nodes;
+use crate::process::harness::comes;
 use tokio_postgres::NoTls;
 
 #[tokio::test(flavor = "multi_thread")]

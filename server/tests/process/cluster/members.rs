@@ -1,7 +1,7 @@
 //! Nodes come and go: the steps of docs/operations.md.
 
-use super::nodes::{INSECURE, Nodes, comes, run};
-use crate::process::harness::{Server, binary, value};
+use super::nodes::{INSECURE, Nodes};
+use crate::process::harness::{Server, binary, comes, run, value};
 use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,10 +1,8 @@
 //! A cluster on loopback, whose nodes get new ports at every start.
 
-use crate::process::harness::{PATIENCE, Server, binary, connect, value};
+use crate::process::harness::{Server, comes, connect, run, value};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::process::Command;
-use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
@@ -15,25 +13,6 @@ pub(super) struct Nodes {
     pub(super) running: BTreeMap<u64, Server>,
     options: &'static [&'static str],
     dir: TempDir,
-}
-
-/// Asks again until there is an answer.
-pub(super) async fn comes<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = look().await {
-            return found;
-        }
-        assert!(began.elapsed() < PATIENCE, "{what} does not come");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
-/// Runs the program to its end: what it prints, or its one line of error.
-pub(super) fn run(words: &[&str]) -> Result<String, String> {
-    let output = Command::new(binary()).args(words).output().unwrap();
-    let last = String::from_utf8_lossy(&output.stderr).lines().last().unwrap_or_default().to_owned();
-    if output.status.success() { Ok(String::from_utf8(output.stdout).unwrap()) } else { Err(last) }
 }
 
 pub(super) fn rpc(server: &Server) -> String {

@@ -1,7 +1,7 @@
 //! Clients of a cluster whose leader changes.
 
-use super::nodes::{INSECURE, Nodes, comes, metric};
-use crate::process::harness::{code, connect, value};
+use super::nodes::{INSECURE, Nodes, metric};
+use crate::process::harness::{code, comes, connect, value};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use tokio::io::AsyncReadExt as _;

@@ -1,7 +1,7 @@
 //! Who does not belong is refused with one line, and the others go on.
 
-use super::nodes::{INSECURE, Nodes, comes, rpc, run};
-use crate::process::harness::{Server, connect, value};
+use super::nodes::{INSECURE, Nodes, rpc};
+use crate::process::harness::{Server, comes, connect, run, value};
 use std::io::Write;
 use std::path::Path;
 use std::process::Command;

@@ -1,0 +1,203 @@
+//! Backups as SQL asks for them, done by the crate `backup`. The command line: `commands` looks after a location, `client`
+//! asks a server for a backup, `restore` makes a data directory.
+
+mod client;
+pub mod commands;
+pub mod restore;
+
+use crate::store::{self, Store};
+use backup::{BackupId, Contents, Features, GivenUp, Order, Repository, Service, Work};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use sql::catalog::store::{abandoned_records, read_abandoned};
+use sql::shared::backups::{
+    BackupOrder, Backups, Image, ImageScan, Moment, Place, ProgressRow, Schedule, ScheduleRow, Steer, Taken,
+};
+use sql::{Oid, Result, SqlError, SqlState};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use storage::Ts;
+use storage::engine::Span;
+use txn::{KvBlock, TxnDb};
+
+/// Bytes of rows that a restore takes at once.
+const BLOCK_BYTES: usize = 1 << 20;
+
+/// The backups of one lease.
+pub(crate) struct LeaderBackups {
+    pub(crate) service: Arc<Service>,
+    features: Arc<dyn Features>,
+    /// Where changes are sorted.
+    scratch: PathBuf,
+}
+
+/// What this build can read, and what a data directory holds of that.
+struct StoredFeatures(Option<Arc<Store>>);
+
+impl Features for StoredFeatures {
+    fn in_use(&self) -> Vec<String> {
+        let named = self.0.iter().flat_map(|store| store.features());
+        named.filter(|name| name != store::CLUSTER).collect()
+    }
+
+    fn is_known(&self, name: &str) -> bool {
+        store::known().any(|known| known == name)
+    }
+}
+
+impl LeaderBackups {
+    pub(crate) async fn open(
+        db: &Arc<TxnDb>,
+        store: &Arc<Store>,
+        dir: &Path,
+    ) -> backup::Result<Arc<LeaderBackups>> {
+        let features: Arc<dyn Features> = Arc::new(StoredFeatures(Some(store.clone())));
+        let service = Service::open(db.clone(), features.clone()).await?;
+        Ok(Arc::new(LeaderBackups { service, features, scratch: dir.to_owned() }))
+    }
+}
+
+impl Backups for LeaderBackups {
+    fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>> {
+        let BackupOrder { place, incremental, view, database, pid } = order;
+        let database = database.map(|only| backup::Database {
+            oid: only.oid.0,
+            name: only.name,
+            spans: only.spans,
+            view,
+        });
+        let order = Order { place: place_of(place), incremental, database, pid: Some(pid), schedule: None };
+        async move {
+            let backup = self.service.take(order).await.map_err(sql_error)?;
+            let (entries, bytes) = (backup.entries(), backup.bytes());
+            Ok(Taken { id: backup.id.0, incremental: backup.parent.is_some(), ts: backup.ts, entries, bytes })
+        }
+        .boxed()
+    }
+
+    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn Image>>> {
+        let moment = backup::Moment {
+            at: moment.at,
+            backup: moment.backup.map(BackupId),
+            database: Some(moment.database),
+        };
+        let (features, scratch) = (self.features.clone(), self.scratch.clone());
+        let opened = Work::run(move |work| {
+            let repository = Arc::new(Repository::open(work, &place_of(place), features)?);
+            let plan = Contents::read(work, &repository)?.plan(&moment)?;
+            backup::Image::open(work, repository, plan, &given_up(), &scratch)
+        });
+        async move { Ok(Box::new(Opened(opened.await.map_err(sql_error)?)) as _) }.boxed()
+    }
+
+    fn add_schedule(&self, schedule: Schedule) -> BoxFuture<'_, Result<()>> {
+        let Schedule { id: Oid(id), name, place, every, full_every, keep, archive } = schedule;
+        let schedule =
+            backup::Schedule { id, name, place: place_of(place), every, full_every, keep, archive };
+        async move { self.service.add_schedule(schedule).await.map_err(sql_error) }.boxed()
+    }
+
+    fn steer_schedule(&self, Oid(id): Oid, how: Steer) -> BoxFuture<'_, Result<bool>> {
+        async move {
+            match how {
+                Steer::Pause => self.service.pause_schedule(id, true).await,
+                Steer::Resume => self.service.pause_schedule(id, false).await,
+                Steer::Remove => self.service.remove_schedule(id).await,
+            }
+            .map_err(sql_error)
+        }
+        .boxed()
+    }
+
+    fn schedules(&self) -> Vec<ScheduleRow> {
+        let row = |status: backup::ScheduleStatus| {
+            let backup::Schedule { id, name, place, every, full_every, keep, archive } = status.schedule;
+            let place = Place { location: place.location, passphrase_file: place.passphrase_file };
+            ScheduleRow {
+                schedule: Schedule { id: Oid(id), name, place, every, full_every, keep, archive },
+                paused: status.is_paused,
+                last_backup: status.last_backup,
+                last_full_backup: status.last_full_backup,
+                archived_until: status.archived_until,
+                error: status.error,
+            }
+        };
+        self.service.schedules().into_iter().map(row).collect()
+    }
+
+    fn progress(&self) -> Vec<ProgressRow> {
+        let row = |running: backup::Running| ProgressRow {
+            pid: running.pid,
+            schedule: running.schedule.map(Oid),
+            location: running.location,
+            database: running.database,
+            incremental: running.incremental,
+            ts: running.ts,
+            entries_read: running.entries_read,
+            bytes_written: running.bytes_written,
+            fraction_done: running.fraction_done,
+        };
+        self.service.running().into_iter().map(row).collect()
+    }
+}
+
+struct Opened(backup::Image);
+
+/// `None` at the end.
+struct Scan(Option<backup::Rows>);
+
+impl Image for Opened {
+    fn ts(&self) -> Ts {
+        self.0.ts()
+    }
+
+    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
+        Box::new(Scan(Some(self.0.rows(span))))
+    }
+}
+
+impl ImageScan for Scan {
+    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
+        async move {
+            out.clear();
+            let Some(mut rows) = self.0.take() else { return Ok(false) };
+            let mut block = std::mem::take(out);
+            let read = Work::run(move |work| {
+                while block.bytes() < BLOCK_BYTES {
+                    if !rows.advance(work)? {
+                        return Ok((None, block));
+                    }
+                    let (key, row) = rows.current()?;
+                    block.push(key, row);
+                }
+                Ok((Some(rows), block))
+            });
+            (self.0, *out) = read.await.map_err(sql_error)?;
+            Ok(!out.is_empty())
+        }
+        .boxed()
+    }
+}
+
+fn given_up() -> GivenUp {
+    GivenUp { records: abandoned_records(), read: read_abandoned }
+}
+
+fn place_of(place: Place) -> backup::Place {
+    backup::Place { location: place.location, passphrase_file: place.passphrase_file }
+}
+
+fn sql_error(error: backup::Error) -> SqlError {
+    use backup::Error;
+    let code = match error {
+        Error::Txn(error) => return sql::txn_error(error),
+        Error::Wrong(_) => SqlState::INVALID_PARAMETER_VALUE,
+        Error::Taken(_) => SqlState::DUPLICATE_OBJECT,
+        Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) => SqlState::IO_ERROR,
+        Error::Storage(error) => return error.into(),
+        Error::Missing { .. } | Error::Damaged { .. } => SqlState::DATA_CORRUPTED,
+        Error::Newer { .. } => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        Error::GivenUp => SqlState::QUERY_CANCELED,
+    };
+    SqlError::new(code, error.to_string())
+}

@@ -1,0 +1,115 @@
+//! `phantomdb backup`. All but `create` work on the location itself, and need no server.
+
+use super::{StoredFeatures, client};
+use crate::cli::{BackupCommand, BackupPlace};
+use crate::operate::{columns, json};
+use crate::start::{StartError, failed, print};
+use backup::{Contents, Manifest, Place, Repository, Work, time};
+use cluster::{Env, SystemEnv};
+use std::sync::Arc;
+use storage::Ts;
+
+pub async fn run(command: BackupCommand) -> Result<(), StartError> {
+    match command {
+        BackupCommand::Create(create) => client::create(create).await,
+        BackupCommand::List { place, json } => {
+            let contents = with(place, Contents::read).await?;
+            print(&if json { as_json(&contents)? } else { as_text(&contents) });
+            all_of(&contents.unreadable)
+        }
+        BackupCommand::Verify { place, json: as_json } => {
+            let backup::Verified { backups, files, entries, faults } = with(place, backup::verify).await?;
+            let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
+            print(&match as_json {
+                true => json(
+                    &serde_json::json!({ "backups": backups, "files": files, "entries": entries, "faults": told }),
+                )?,
+                false => format!(
+                    "backups {backups}, files {files}, rows and index entries {entries}, faults {}\n",
+                    told.len()
+                ),
+            });
+            all_of(&faults)
+        }
+        BackupCommand::Prune { place, keep } => {
+            let keep = crate::config::time("keep", &keep).map_err(failed)?;
+            let now = Ts::from_millis(SystemEnv::default().wall_millis());
+            let pruned =
+                with(place, move |work, repository| backup::prune(work, repository, now, keep)).await?;
+            print(&format!(
+                "removed: backups {}, files {}, {}\n",
+                pruned.backups,
+                pruned.files,
+                size(pruned.bytes)
+            ));
+            Ok(())
+        }
+    }
+}
+
+async fn with<T: Send + 'static>(
+    place: BackupPlace,
+    then: impl FnOnce(&Work, &Repository) -> backup::Result<T> + Send + 'static,
+) -> Result<T, StartError> {
+    let place = here(place.location, place.passphrase_file)?;
+    Work::run(move |work| then(work, &open(work, &place)?)).await.map_err(failed)
+}
+
+pub(super) fn open(work: &Work, place: &Place) -> backup::Result<Repository> {
+    Repository::open(work, place, Arc::new(StoredFeatures(None)))
+}
+
+/// A folder may be named from the current one.
+pub(super) fn here(location: String, passphrase_file: Option<String>) -> Result<Place, StartError> {
+    if location.contains("://") {
+        return Ok(Place { location, passphrase_file });
+    }
+    let path = std::fs::canonicalize(&location)
+        .map_err(|error| failed(format!("{}: {error}", location.escape_debug())))?;
+    Ok(Place { location: path.display().to_string(), passphrase_file })
+}
+
+fn all_of(faults: &[backup::Error]) -> Result<(), StartError> {
+    let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    if lines.is_empty() { Ok(()) } else { Err(failed(lines.join("\nphantomdb: "))) }
+}
+
+fn kind(backup: &Manifest) -> &'static str {
+    if backup.parent.is_some() { "incremental" } else { "full" }
+}
+
+fn as_text(contents: &Contents) -> String {
+    let row = |backup: &Manifest| {
+        let scope = backup.database.as_ref().map_or("cluster".to_owned(), |name| format!("database {name}"));
+        [backup.id.to_string(), time(backup.ts), kind(backup).to_owned(), scope, size(backup.bytes())]
+    };
+    let mut text = columns(["backup", "taken", "kind", "of", "size"], contents.backups.iter().map(row));
+    text += &format!("\narchive     {}\n", size(contents.archive_bytes()));
+    for (from, to) in contents.restorable().into_iter().filter(|(from, to)| from != to) {
+        text += &format!("any second  from {} to {}\n", time(from), time(to));
+    }
+    text
+}
+
+fn as_json(contents: &Contents) -> Result<String, StartError> {
+    let row = |backup: &Manifest| {
+        serde_json::json!({
+            "backup": backup.id, "taken_at": time(backup.ts), "kind": kind(backup), "parent": backup.parent,
+            "database": backup.database, "entries": backup.entries(), "bytes": backup.bytes(), "version": backup.version,
+        })
+    };
+    let span = |(from, to)| serde_json::json!({ "from": time(from), "to": time(to) });
+    json(&serde_json::json!({
+        "backups": contents.backups.iter().map(row).collect::<Vec<_>>(),
+        "archive_bytes": contents.archive_bytes(),
+        "restorable": contents.restorable().into_iter().map(span).collect::<Vec<_>>(),
+    }))
+}
+
+pub(super) fn size(bytes: u64) -> String {
+    let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(unit, _)| bytes >= *unit) {
+        Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit as f64),
+        None => format!("{bytes} bytes"),
+    }
+}

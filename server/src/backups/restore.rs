@@ -1,0 +1,147 @@
+//! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one moment.
+//!
+//! The file `RESTORING` is there from before the first other file until all are durable. No node starts in such a
+//! directory, and another restore begins it anew.
+
+use super::commands::{here, open, size};
+use super::given_up;
+use crate::cli::Restore;
+use crate::node::open_storage;
+use crate::private::make_private;
+use crate::start::{StartError, failed, print};
+use crate::store::{RESTORING, Store};
+use backup::{BackupId, Contents, Image, Moment, Plan, Work, time};
+use cluster::{Env, NodeOptions, SystemEnv};
+use jiff::civil::DateTime;
+use jiff::{Timestamp, tz::TimeZone};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::Ts;
+use storage::engine::lsm::LsmOptions;
+use storage::vfs::{DirLock, RealVfs, Vfs};
+use txn::{Limits, TxnDb};
+
+/// Rows come as files, past the engine's memory.
+const ENGINE_BYTES: usize = 256 << 20;
+/// What may be in a directory that counts as empty: a file system's own, and the lock.
+const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
+/// What a restore makes.
+const FOLDERS: [&str; 2] = ["log", "lsm"];
+const FILES: [&str; 2] = ["STORE", "STORE.tmp"];
+
+/// A clock that is past the restored moment, whatever this machine's says: new commits must lie above all versions.
+struct After(SystemEnv, Ts);
+
+impl Env for After {
+    fn mono(&self) -> Duration {
+        self.0.mono()
+    }
+
+    fn wall_millis(&self) -> u64 {
+        self.0.wall_millis().max(self.1.millis() + 1)
+    }
+}
+
+pub async fn run(options: Restore) -> Result<(), StartError> {
+    let (at, dir) = (options.to.as_deref().map(moment).transpose()?, options.data_dir);
+    let moment = Moment { at, backup: options.backup.map(BackupId), database: None };
+    let place = here(options.from, options.passphrase_file)?;
+    check_empty(&dir).map_err(failed)?;
+    Work::run(move |work| {
+        let repository = Arc::new(open(work, &place)?);
+        let plan = Contents::read(work, &repository)?.plan(&moment)?;
+        print(&told(&plan));
+        let _lock = begin(&dir)?;
+        let entries = load(work, &Image::open(work, repository, plan, &given_up(), &dir)?, &dir)?;
+        Store::restored(&dir)?;
+        print(&format!(
+            "Done: {entries} rows and index entries. Next: phantomdb start --data-dir {}\n",
+            dir.display()
+        ));
+        Ok(())
+    })
+    .await
+    .map_err(failed)
+}
+
+fn moment(text: &str) -> Result<Ts, StartError> {
+    let in_utc = |_| TimeZone::UTC.to_timestamp(text.parse::<DateTime>()?);
+    // A zone that is only named would be dropped without a word.
+    let read = text.parse::<Timestamp>().or_else(in_utc).ok().filter(|_| !text.contains('['));
+    let millis = read.and_then(|at| u64::try_from(at.as_millisecond()).ok());
+    let bad = || {
+        failed(format!(
+            "--to: \"{}\" is not a time like 2026-12-23 10:15:07 or 2026-12-23 11:15:07+01",
+            text.escape_debug()
+        ))
+    };
+    Ok(Ts::from_millis(millis.ok_or_else(bad)?.min(Ts::MAX.millis())))
+}
+
+fn told(plan: &Plan) -> String {
+    let backups: Vec<_> =
+        plan.backups.iter().map(|backup| format!("{} ({})", backup.id, size(backup.bytes()))).collect();
+    let archive =
+        if plan.backups.last().is_some_and(|last| last.ts < plan.ts) { ", and the archive" } else { "" };
+    format!("Restoring the state of {} from {}{archive}\n", time(plan.ts), backups.join(", "))
+}
+
+fn check_empty(dir: &Path) -> backup::Result<()> {
+    let names = if RealVfs.exists(dir)? { RealVfs.list(dir)? } else { vec![] };
+    if names.iter().any(|name| name == RESTORING) || names.iter().all(|name| NOTHING.contains(&&name[..])) {
+        return Ok(());
+    }
+    Err(backup::Error::Wrong(format!("{} is not empty: a restore makes a new data directory", dir.display())))
+}
+
+/// Takes the directory, and removes what an earlier restore has left.
+fn begin(dir: &Path) -> backup::Result<DirLock> {
+    let io = |op, path: &Path, source| storage::Error::Io { op, path: path.to_owned(), source };
+    make_private(dir).map_err(|source| io("make", dir, source))?;
+    let lock = RealVfs.lock(&dir.join("LOCK"))?;
+    check_empty(dir)?;
+    RealVfs.create(&dir.join(RESTORING))?;
+    RealVfs.sync_dir(dir)?;
+    for path in FOLDERS.map(|name| dir.join(name)).into_iter().filter(|path| path.exists()) {
+        std::fs::remove_dir_all(&path).map_err(|source| io("remove", &path, source))?;
+    }
+    FILES
+        .map(|name| dir.join(name))
+        .iter()
+        .filter(|path| path.exists())
+        .try_for_each(|path| RealVfs.remove(path))?;
+    Ok(lock)
+}
+
+/// Through a node of its own, which nobody can reach. Durable on return.
+fn load(work: &Work, image: &Image, dir: &Path) -> backup::Result<u64> {
+    let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
+    let (engine, log) = open_storage(dir, &LsmOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
+    let env = Arc::new(After(SystemEnv::default(), image.ts()));
+    let node = cluster::Node::start(NodeOptions::default(), engine, log, env).map_err(of_node)?;
+    let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;
+    let loaded = image.load(work, &TxnDb::new(leader, Limits::default())?);
+    let closed = node.shutdown().map_err(of_node);
+    loaded.and_then(|entries| Ok(closed.map(|()| entries)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_is_in_utc_unless_it_has_an_offset() {
+        for text in ["2026-12-23 10:15:07", "2026-12-23T10:15:07Z", "2026-12-23 11:15:07.000+01"] {
+            assert_eq!(time(moment(text).unwrap()), "2026-12-23 10:15:07.000+00");
+        }
+        for text in [
+            "yesterday",
+            "1969-01-01 00:00:00",
+            "2026-12-23 10:15:07[Europe/Berlin]",
+            "2026-12-23 10:15:07 CET",
+        ] {
+            assert!(moment(text).is_err(), "{text}");
+        }
+    }
+}

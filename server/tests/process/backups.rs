@@ -1,0 +1,146 @@
+//! `phantomdb backup` and `phantomdb restore`, as an operator types them.
+
+use super::harness::{Server, code, comes, run, value};
+use std::fs;
+use std::path::Path;
+use tempfile::TempDir;
+use tokio_postgres::Client;
+
+struct Desk(TempDir);
+
+impl Desk {
+    fn new() -> Desk {
+        Desk(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    fn restore(&self, into: &str, more: &[&str]) -> Result<String, String> {
+        run(&[&["restore", "--from", &self.path("backups"), "--data-dir", &self.path(into)], more].concat())
+    }
+
+    async fn restored(&self, into: &str, more: &[&str], query: &str) -> String {
+        self.restore(into, more).unwrap();
+        let server = Server::start(Path::new(&self.path(into)), &["--insecure"]);
+        value(&server.client().await, query).await
+    }
+}
+
+/// With its first backup.
+pub(super) async fn schedule(client: &Client, location: &str) {
+    client.batch_execute(&format!("CREATE BACKUP SCHEDULE s TO '{location}'")).await.unwrap();
+    let has_backup = "SELECT last_backup IS NOT NULL FROM pg_backup_schedules";
+    comes("a backup", async || (value(client, has_backup).await == "t").then_some(())).await;
+}
+
+/// A time behind all commits so far and before all later ones.
+async fn now(client: &Client) -> String {
+    // Commits bear the time of the oracle, which is ahead of the clock for a moment after a start.
+    client.batch_execute("SELECT pg_sleep(0.02)").await.unwrap();
+    value(client, "SELECT clock_timestamp()").await
+}
+
+async fn archived(client: &Client, time: &str) {
+    client.batch_execute("SELECT pg_sleep(0.02); CREATE TABLE later (); DROP TABLE later").await.unwrap();
+    let is_there = format!("SELECT archived_until > '{time}' FROM pg_backup_schedules");
+    comes("the archive", async || (value(client, &is_there).await == "t").then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() {
+    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let client = server.client().await;
+    client
+        .batch_execute("CREATE TABLE t (id serial PRIMARY KEY, n int UNIQUE); INSERT INTO t (n) VALUES (1)")
+        .await
+        .unwrap();
+    schedule(&client, &desk.path("backups")).await;
+    client.batch_execute("INSERT INTO t (n) VALUES (20)").await.unwrap();
+    let before = now(&client).await;
+    client.batch_execute("SELECT pg_sleep(0.02); TRUNCATE t; INSERT INTO t (n) VALUES (300)").await.unwrap();
+    archived(&client, &now(&client).await).await;
+    server.kill();
+
+    assert_eq!(desk.restored("then", &["--to", &before], "SELECT sum(n) FROM t").await, "21");
+    let goes_on = "INSERT INTO t (n) VALUES (4000); SELECT sum(n) || ' ' || (SELECT count(*) FROM pg_backup_schedules) FROM t";
+    assert_eq!(desk.restored("newest", &[], goes_on).await, "4300 0");
+    for time in ["2020-01-01 00:00:00", "2999-01-01 00:00:00"] {
+        let refused = desk.restore("never", &["--to", time]).unwrap_err();
+        assert!(
+            refused.contains(&format!("lead to {time}")) && refused.contains("; there is 2"),
+            "{refused}"
+        );
+    }
+    assert!(!Path::new(&desk.path("never")).exists());
+    assert!(desk.restore("then", &[]).unwrap_err().contains("is not empty"));
+    assert!(run(&["backup", "list", &desk.path("backups")]).unwrap().contains("any second  from "));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_that_meets_a_flipped_file_leaves_nothing_that_starts_and_can_be_run_again() {
+    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let client = server.client().await;
+    let fill = "CREATE TABLE t AS SELECT n, gen_random_uuid() a, gen_random_uuid() b FROM generate_series(1, 1000) n";
+    client.batch_execute(fill).await.unwrap();
+    let id = value(&client, &format!("BACKUP CLUSTER TO '{}'", desk.path("backups"))).await;
+    let file = desk.path(&format!("backups/backups/{id}/rows-000000"));
+    let whole = fs::read(&file).unwrap();
+    fs::write(&file, [&whole[..100], &[!whole[100]], &whole[101..]].concat()).unwrap();
+
+    let told = format!("\"{file}\" is damaged");
+    assert!(run(&["backup", "verify", &desk.path("backups")]).unwrap_err().contains(&told));
+    assert!(desk.restore("data", &[]).unwrap_err().contains(&told));
+    let refused =
+        run(&[&super::harness::start_words(&[])[..], &["--insecure", "--data-dir", &desk.path("data")]]
+            .concat());
+    assert!(refused.unwrap_err().contains("has not ended"));
+    fs::write(&file, whole).unwrap();
+    assert_eq!(desk.restored("data", &[], "SELECT count(*) FROM t").await, "1000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase_opens() {
+    let desk = Desk::new();
+    let [password, right, other] = ["password", "right", "other"].map(|name| {
+        fs::write(desk.path(name), format!("{name}\n")).unwrap();
+        desk.path(name)
+    });
+    let server = Server::start(Path::new(&desk.path("data")), &["--password-file", &password]);
+    let (url, certificate) =
+        (format!("postgres://postgres:password@{}", server.sql), desk.path("data/certs/server.crt"));
+    let location = desk.path("backups");
+    let create = |file: &str| {
+        let words =
+            ["--url", &url, "--server-cert", &certificate, "--incremental", "--passphrase-file", file];
+        run(&[&["backup", "create", &location], &words[..]].concat())
+    };
+    assert!(create(&right).unwrap().contains(": full, "));
+    assert!(create(&right).unwrap().contains(": incremental, "));
+    assert!(create(&other).unwrap_err().contains("the passphrase is not that of"));
+    assert!(desk.restore("copy", &[]).unwrap_err().contains("are encrypted"));
+    assert!(
+        desk.restore("copy", &["--passphrase-file", &other])
+            .unwrap_err()
+            .contains("the passphrase is not that of")
+    );
+    assert_eq!(
+        desk.restored("copy", &["--passphrase-file", &right], "SELECT current_user").await,
+        "postgres"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_location_that_refuses_is_an_error_and_leaves_no_schedule() {
+    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let client = server.client().await;
+    fs::write(desk.path("file"), "").unwrap();
+    for (location, state) in [(desk.path("file/below"), "58030"), ("relative".to_owned(), "22023")] {
+        for statement in ["BACKUP CLUSTER", "CREATE BACKUP SCHEDULE s"] {
+            let refused = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
+            assert_eq!(code(&refused), state, "{refused:?}");
+        }
+    }
+    assert_eq!(value(&client, "SELECT count(*) FROM pg_backup_schedules").await, "0");
+}
