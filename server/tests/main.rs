@@ -14,4 +14,5 @@ mod reference;
 mod sagas;
 mod schema_change;
 mod secure;
+mod statistics;
 mod support;

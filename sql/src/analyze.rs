@@ -19,21 +19,23 @@ const SAMPLE: usize = 300 * TARGET;
 /// Longer values are counted, not compared.
 const LONGEST: usize = 1024;
 
-/// Gathers the statistics of a table, as `view` shows it, and keeps them.
+/// Gathers the statistics of a table, as `view` shows it, and keeps them. Answers its rows.
 pub(crate) async fn analyze(
     node: &Arc<SqlNode>,
     catalog: &CatalogSnapshot,
     table: Oid,
     view: ReadView,
     cancel: CancelToken,
-) -> Result<()> {
+) -> Result<i64> {
     let codec = TableCodec::of(catalog, table)?;
     let work = tokio::task::spawn_blocking(move || {
         let (rows, sample) = sample(&codec, &view, &cancel)?;
         statistics(&codec, rows, &sample)
     });
     let statistics = work.await.map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))??;
-    node.statistics.put(&node.db, &TableCodec::of(catalog, table)?.table, statistics).await
+    let rows = statistics.rows as i64;
+    node.statistics.put(&node.db, &TableCodec::of(catalog, table)?.table, statistics).await?;
+    Ok(rows)
 }
 
 /// Counts the rows and keeps up to `SAMPLE` of them, each row with the same chance, in their order.

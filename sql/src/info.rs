@@ -4,7 +4,7 @@
 //! - `role`: whom it may act as; `behalf`: the picture that an owner has of it.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
 //! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: cursors of functions;
-//!   `scroll`: their rows.
+//!   `scroll`: their rows. `usage`: its counters.
 
 mod behalf;
 pub mod effects;
@@ -15,13 +15,14 @@ pub(crate) mod opened;
 pub(crate) mod role;
 pub(crate) mod scroll;
 mod sequences;
+mod usage;
 
 pub use behalf::Behalf;
 
 use crate::catalog::CatalogSnapshot;
 use crate::kernels::random::Random;
 use crate::privilege::object::require_schema;
-use crate::settings::{ReadFrom, split_identifiers};
+use crate::settings::{ReadFrom, Tracking, split_identifiers};
 use crate::shared::activity::Activity;
 use crate::shared::{NodeView, Sessions};
 use crate::types::format::OutputFormat;
@@ -63,6 +64,7 @@ pub struct SessionInfo {
     /// `None`: wait for locks without limit.
     pub lock_timeout: Option<std::time::Duration>,
     pub read_from: ReadFrom,
+    pub tracking: Tracking,
     /// What `currval` and `lastval` answer.
     pub sequences: Arc<SessionSequences>,
     /// What `pg_sleep` asked for and the executor has still to wait.
@@ -128,6 +130,7 @@ impl SessionInfo {
             format: OutputFormat::default(),
             lock_timeout: None,
             read_from: ReadFrom::Leader,
+            tracking: Tracking::default(),
             sequences: Arc::default(),
             nap: Arc::default(),
             locks: Arc::default(),

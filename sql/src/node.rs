@@ -23,7 +23,9 @@ use crate::plan::Bodies;
 use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
-use crate::shared::{Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Xids};
+use crate::shared::{
+    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Usage, Xids,
+};
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -55,6 +57,7 @@ pub struct SqlNode {
     pub prepared: Arc<PreparedTransactions>,
     pub options: SqlOptions,
     pub statistics: Arc<StatisticsStore>,
+    pub usage: Arc<Usage>,
     /// Rows of the system catalogs that were looked up.
     pub(crate) catalogs: CatalogShelf,
     pub jobs: Arc<Jobs>,
@@ -112,6 +115,7 @@ impl SqlNode {
     fn empty(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> SqlNode {
         SqlNode {
             statistics: Arc::default(),
+            usage: Arc::default(),
             catalogs: CatalogShelf::default(),
             db: db.clone(),
             catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
@@ -155,6 +159,8 @@ impl SqlNode {
             xids: self.xids.clone(),
             exported: self.exported.clone(),
             jobs: self.jobs.clone(),
+            usage: self.usage.clone(),
+            catalog: self.catalog.clone(),
             cluster: self.options.cluster.clone(),
         }
     }

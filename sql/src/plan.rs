@@ -9,7 +9,7 @@
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a function of the user, called by a statement of its own. `cursor`: queries whose rows know their places.
-//! - `effort`: what takes long though it touches few rows. `portable`: what another node can run.
+//! - `effort`: what takes long though it touches few rows. `portable`: what another node can run. `outline`: a plan in one line.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
 mod access;
@@ -27,6 +27,7 @@ mod modify;
 mod modifying_cte;
 mod nested;
 pub(crate) mod order;
+mod outline;
 mod portable;
 pub(crate) mod prepare;
 mod pull_up;

@@ -13,7 +13,7 @@
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
-//! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks.
+//! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
 //! - `utility`: statements that the session answers itself, with `constraints`, `databases` and `past` (older snapshots).
 
 mod alone;
@@ -30,6 +30,7 @@ mod image;
 mod job;
 mod lifecycle;
 mod logged;
+mod meter;
 mod past;
 mod plan_cache;
 pub mod portals;

@@ -3,7 +3,8 @@
 //! - `definition`: the table: name, type, unit, bounds, default, who may change it and when.
 //! - `value`: text to canonical value and back (units, booleans, enums), with PostgreSQL's messages.
 //! - `check`: the settings whose values mean something to this server, and those it must refuse.
-//! - `live`: the picture of settings in typed form that the hot paths read, with `log`. `image`: the values, for another node.
+//! - `live`: the picture of settings in typed form that the hot paths read, with `log` and `tracking`.
+//! - `image`: the values, for another node.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
@@ -15,6 +16,7 @@ mod image;
 mod list;
 mod live;
 mod log;
+mod tracking;
 mod value;
 
 pub use check::normal_time_zone;
@@ -25,6 +27,7 @@ pub(crate) use list::joined;
 pub use live::{Keepalive, Live, NoticeLevel, ReadFrom};
 pub(crate) use live::{isolation, notice_level, split_identifiers};
 pub use log::{ErrorLevel, Logging, Statements};
+pub use tracking::{Track, Tracking};
 
 /// Takes an accepted value over into pictures of settings: the typed one, and the one by lower-case name.
 pub(super) fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut HashMap<String, String>) {

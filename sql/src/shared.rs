@@ -3,6 +3,7 @@
 //! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
+//! - `usage`: what they have done, counted.
 //! - `cluster`: the other nodes. `configured`: this one's configuration. `backups`: copies elsewhere.
 
 pub mod activity;
@@ -16,6 +17,7 @@ pub(crate) mod jobs;
 pub(crate) mod notification;
 mod prepared;
 mod sequence;
+pub(crate) mod usage;
 mod xids;
 
 pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
@@ -30,8 +32,10 @@ pub(crate) use notification::check_notification;
 pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
+pub use usage::{Latencies, LatencyCounts, Usage};
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
+use crate::catalog::CatalogStore;
 use std::sync::Arc;
 use txn::TxnDb;
 
@@ -41,6 +45,8 @@ pub struct NodeView {
     pub xids: Arc<Xids>,
     pub exported: ExportedSnapshots,
     pub jobs: Arc<Jobs>,
+    pub(crate) usage: Arc<Usage>,
+    pub(crate) catalog: Arc<CatalogStore>,
     pub cluster: Arc<dyn Cluster>,
 }
 

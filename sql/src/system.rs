@@ -8,7 +8,7 @@
 //! - `objects`, `identify`: objects by their OIDs. `properties`: what indexes can do. `standard`: those of
 //!   `information_schema`.
 //! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `job`: jobs.
-//! - `sets`: those that return rows.
+//! - `sets`: those that return rows. `usage`: counters of statements and tables.
 
 mod acl;
 mod backend;
@@ -27,6 +27,7 @@ mod sets;
 mod size;
 mod standard;
 mod transaction;
+mod usage;
 mod visibility;
 
 pub(crate) use context::SystemContext;

@@ -9,7 +9,8 @@
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
 //! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
-//! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint.
+//! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint;
+//! `usage`: what is counted of its reads and writes.
 
 mod codec;
 mod current;
@@ -18,6 +19,7 @@ mod index;
 mod nested;
 mod successor;
 mod system;
+mod usage;
 mod value;
 mod violation;
 
@@ -28,6 +30,7 @@ pub use index::{Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use nested::{push_item, push_value};
 pub(crate) use successor::Successor;
 pub(crate) use system::system_value;
+pub(crate) use usage::Through;
 pub use value::{push_key, storable};
 pub(crate) use violation::duplicate_key;
 pub(crate) use violation::{check_violated, contains_nulls, could_not_create};

@@ -6,6 +6,7 @@ mod copy;
 mod dropped_commits;
 mod follower;
 mod full_disk;
+mod latencies;
 mod layers;
 mod moving;
 mod printer;

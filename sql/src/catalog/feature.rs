@@ -66,6 +66,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("hstore", "extension-hstore"),
     extension!("intarray", "extension-intarray"),
     extension!("ltree", "extension-ltree"),
+    extension!("pg_stat_statements", "extension-pg_stat_statements"),
     extension!("pg_trgm", "extension-pg_trgm"),
     extension!("tablefunc", "extension-tablefunc"),
     extension!("unaccent", "extension-unaccent"),

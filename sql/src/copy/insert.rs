@@ -6,7 +6,7 @@
 use super::context::at_line;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
-use crate::exec::access::ExecContext;
+use crate::exec::access::{ExecContext, RowChange};
 use crate::exec::write::source::column_value;
 use crate::exec::write::{BulkRows, CopiedRows, Taken, constraint};
 use crate::expr::{CallContext, DomainRules, EvalContext};
@@ -131,6 +131,7 @@ impl BulkInsert {
         }
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db, modify));
         rows.gather(modify, eval, &self.values, row, row_id, line)?;
+        cx.txn.tally.add(&modify.codec, cx.info, RowChange::Insert);
         self.written.add(line, bytes);
         Ok(true)
     }

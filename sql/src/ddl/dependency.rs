@@ -212,6 +212,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                     Descriptor::Function(function) => {
                         function.extension.or(function.constructor_of).is_none()
                     }
+                    Descriptor::View(view) => view.extension.is_none(),
                     _ => true,
                 };
                 for object in catalog.objects() {
@@ -234,6 +235,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                 of_extension(catalog, oid, &mut add);
                 for object in catalog.objects() {
                     if matches!(&**object, Descriptor::Function(f) if f.extension == Some(oid) || f.depends_on.contains(&oid))
+                        || matches!(&**object, Descriptor::View(view) if view.extension == Some(oid))
                     {
                         add(Object::Whole(object.oid()), Bond::Part);
                     }

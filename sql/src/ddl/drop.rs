@@ -187,6 +187,9 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
                 .with_hint(format!("You can drop constraint {name} on table {table} instead.")))
         }
         Descriptor::Sequence(sequence) => refuse_identity(catalog, sequence),
+        Descriptor::View(view) => {
+            view.extension.map_or(Ok(()), |of| Err(dependency::required_by(view.oid, of, cx)))
+        }
         Descriptor::Type(ty) => match RangeRow::of_user(ty.oid).filter(|row| row.multirange == ty.oid) {
             Some(row) => Err(dependency::required_by(ty.oid, row.range, cx)),
             None => Ok(()),

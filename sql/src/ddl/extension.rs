@@ -1,17 +1,20 @@
-//! CREATE and ALTER EXTENSION. `drop` drops them with their functions.
+//! CREATE and ALTER EXTENSION. `drop` drops them with their functions and views.
 
 use super::names::{fold, new_schema, parts, schema_named, target};
-use super::{change, function};
-use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor};
+use super::{change, function, view};
+use crate::catalog::{
+    AclItem, CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor,
+};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::CreateFunction;
-use crate::parse::definition::{AlterAction, CreateExtension};
+use crate::info::SessionInfo;
+use crate::parse::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
 use crate::parse::{self, Body, Definition};
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
-use crate::words::Privileges;
+use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
+use std::sync::Arc;
 
 pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -> Result<()> {
     let name = fold(&create.name);
@@ -62,21 +65,64 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     };
     let oid = extension.oid;
     change::create(cx, Descriptor::Extension(extension)).await?;
-    add_functions(known, oid, schema, cx).await
+    run_script(known, oid, schema, cx).await
 }
 
-async fn add_functions(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    for create in script_of(known)? {
-        let name = parts(&create.name)?.pop().unwrap_or_default();
-        let mut function = function::described(&create, schema, name, cx)?;
-        function.extension = Some(extension);
-        // Who installs it must not replace what others take for the extension's.
-        function.owner = Oid::BOOTSTRAP_ROLE;
-        function.oid = cx.node.next_oid().await?;
-        refuse_taken(&function, cx)?;
-        change::create(cx, Descriptor::Function(function)).await?;
+/// Who installs it must not replace what others take for the extension's: all of it belongs to the first role.
+async fn run_script(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    for definition in script_of(known)? {
+        match definition {
+            Definition::CreateFunction(create) => add_function(&create, extension, schema, cx).await?,
+            Definition::CreateView(create) => add_view(&create, extension, schema, cx).await?,
+            _ => return Err(SqlError::internal("an extension's script makes more than functions and views")),
+        }
     }
     Ok(())
+}
+
+/// One that has its owner's rights may be called only by those to whom it is granted.
+async fn add_function(
+    create: &CreateFunction,
+    extension: Oid,
+    schema: Oid,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let name = parts(&create.name)?.pop().unwrap_or_default();
+    let mut function = function::described(create, schema, name, cx)?;
+    function.extension = Some(extension);
+    function.owner = Oid::BOOTSTRAP_ROLE;
+    function.oid = cx.node.next_oid().await?;
+    refuse_taken(&function, cx)?;
+    change::create(cx, Descriptor::Function(function.clone())).await?;
+    if function.for_owner {
+        function.acl = Some(vec![granted(Oid::BOOTSTRAP_ROLE, Privileges::EXECUTE)]);
+        change::replace(cx, Descriptor::Function(function)).await?;
+    }
+    Ok(())
+}
+
+/// Everybody may read it. The names in its query are the extension's.
+async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let inside = Arc::new(SessionInfo { search_path: [schema].into(), ..SessionInfo::clone(cx.info) });
+    let (query, stored) = view::bound(&cx.with_info(&inside), &create.query)?;
+    let view = ViewDescriptor {
+        oid: cx.node.next_oid().await?,
+        database: cx.info.database,
+        name: parts(&create.name)?.pop().unwrap_or_default(),
+        schema,
+        owner: Oid::BOOTSTRAP_ROLE,
+        columns: view::columns(&query, &[], "")?,
+        query: stored,
+        extension: Some(extension),
+        ..Default::default()
+    };
+    change::create(cx, Descriptor::View(view.clone())).await?;
+    let acl = vec![granted(view.owner, ObjectKind::Table.all()), granted(Oid::NONE, Privileges::SELECT)];
+    change::replace(cx, Descriptor::View(ViewDescriptor { acl: Some(acl), ..view })).await
+}
+
+fn granted(grantee: Oid, privileges: Privileges) -> AclItem {
+    AclItem { grantee, grantor: Oid::BOOTSTRAP_ROLE, privileges, ..AclItem::default() }
 }
 
 /// 42723 when a schema has such a function.
@@ -103,7 +149,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
     match action {
         AlterAction::Update(version) => update(&extension, version.as_deref(), cx),
         AlterAction::SetSchema(schema) => {
-            extension.schema = move_functions(&extension, schema, cx).await?;
+            extension.schema = move_members(&extension, schema, cx).await?;
             change::replace(cx, Descriptor::Extension(extension)).await
         }
         _ => Err(SqlError::not_built("this form of ALTER EXTENSION")),
@@ -123,8 +169,8 @@ fn update(extension: &ExtensionDescriptor, to: Option<&str>, cx: &mut ExecContex
     Ok(())
 }
 
-/// Moves an extension's functions to another schema.
-async fn move_functions(
+/// Moves an extension's functions and views to another schema.
+async fn move_members(
     extension: &ExtensionDescriptor,
     schema: &Ident,
     cx: &mut ExecContext<'_>,
@@ -138,7 +184,18 @@ async fn move_functions(
         refuse_taken(&function, cx)?;
         change::replace(cx, Descriptor::Function(function)).await?;
     }
+    for view in views_of(cx.txn.catalog().snapshot(), extension.oid) {
+        change::replace(cx, Descriptor::View(ViewDescriptor { schema, ..view })).await?;
+    }
     Ok(schema)
+}
+
+fn views_of(catalog: &CatalogSnapshot, extension: Oid) -> Vec<ViewDescriptor> {
+    let views = catalog.objects().filter_map(|object| match &**object {
+        Descriptor::View(view) if view.extension == Some(extension) => Some(view.clone()),
+        _ => None,
+    });
+    views.collect()
 }
 
 fn functions_of(catalog: &CatalogSnapshot, extension: Oid) -> Vec<FunctionDescriptor> {
@@ -156,14 +213,11 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
     cx.txn.catalog().snapshot().extension(name).cloned().ok_or_else(missing)
 }
 
-/// The functions that an extension's script makes.
-fn script_of(known: &Known) -> Result<Vec<CreateFunction>> {
+/// The statements of an extension's script.
+fn script_of(known: &Known) -> Result<Vec<Definition>> {
     let made = |statement: parse::Statement| match statement.body {
-        Body::Definition(definition) => match *definition {
-            Definition::CreateFunction(create) => Ok(create),
-            _ => Err(SqlError::internal("an extension's script makes more than functions")),
-        },
-        _ => Err(SqlError::internal("an extension's script makes more than functions")),
+        Body::Definition(definition) => Ok(*definition),
+        _ => Err(SqlError::internal("an extension's script has more than definitions")),
     };
     parse::parse(known.script)?.into_iter().map(made).collect()
 }
@@ -197,7 +251,8 @@ mod tests {
     #[test]
     fn scripts_make_functions_that_are_not_missing() {
         for known in ALL {
-            for function in script_of(known).unwrap() {
+            for definition in script_of(known).unwrap() {
+                let Definition::CreateFunction(function) = definition else { continue };
                 assert!(lacking(&function.name.to_string()).is_none(), "{}", function.name);
             }
         }

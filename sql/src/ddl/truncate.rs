@@ -88,7 +88,9 @@ fn add_referencing(tables: &mut Vec<TableDescriptor>, cascade: bool, cx: &ExecCo
 pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid, restart_identity: bool) -> Result<()> {
     let mut descriptor = index::current(cx, oid)?;
     change::exclude_users(cx, &descriptor).await?;
-    let old = super::rewrite::codec(cx, oid)?.storage_span();
+    let codec = super::rewrite::codec(cx, oid)?;
+    cx.txn.tally.truncate(&codec, cx.info);
+    let old = codec.storage_span();
     descriptor.storage_id = table::fresh_storage(cx, &descriptor).await?;
     table::set_layout(&mut descriptor);
     change::replace(cx, Descriptor::Table(descriptor)).await?;

@@ -2,6 +2,7 @@
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
 //!   constraints that wait for that. `sink`: where its rows go. `route`: on which node it runs.
+//!   `tally`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
@@ -21,6 +22,7 @@ mod runner;
 mod search;
 pub(crate) mod sequence;
 mod sink;
+mod tally;
 mod transaction;
 pub(crate) mod variables;
 
@@ -36,6 +38,7 @@ pub(crate) use runner::Runner;
 pub(crate) use search::AscendingSearch;
 pub(crate) use sink::AllRows;
 pub use sink::{Progress, RowSink};
+pub(crate) use tally::RowChange;
 pub(crate) use transaction::Steps;
 pub use transaction::{MayEnd, Savepoint, TxnHandle};
 pub(crate) use variables::{Answer, Record, Returned, Variables};

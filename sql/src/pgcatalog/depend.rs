@@ -58,6 +58,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 rows.push(row((PG_EXTENSION, e.oid, 0), (PG_NAMESPACE, e.schema, 0), 'n'));
                 rows.extend(members(e));
             }
+            Descriptor::View(ViewDescriptor { oid, extension: Some(extension), .. }) => {
+                rows.push(row((PG_CLASS, *oid, 0), (PG_EXTENSION, *extension, 0), 'e'));
+            }
             Descriptor::Function(f) => {
                 let extension = f.extension.map(|extension| (PG_EXTENSION, extension, 0));
                 rows.extend(extension.map(|extension| row((PG_PROC, f.oid, 0), extension, 'e')));

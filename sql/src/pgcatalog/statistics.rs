@@ -1,12 +1,13 @@
-//! The views of PostgreSQL's counters. This server counts none (`track_counts` is off and says so):
-//! there is a row for each object, with the zeros that PostgreSQL shows under that setting.
+//! The views of PostgreSQL's counters, from `shared::usage`. There is a row for each object; what is not counted here, pages
+//! above all, is 0.
 
 use super::{CatalogCx, constraint, database, sequence};
 use crate::bind::names;
 use crate::catalog::builtin::value::{name, oid, optional};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{VirtualColumn, VirtualTable, virtual_tables};
-use crate::types::Datum;
+use crate::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
+use crate::shared::usage::{DatabaseCount, RelationCount, RelationKind, micros_between};
+use crate::types::{Datum, now};
 use crate::{Oid, Result};
 
 /// Which relations a view shows, after its name.
@@ -66,22 +67,93 @@ pub(super) fn of_tables(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
         }
         let of_toast = ["toast_blks_read", "toast_blks_hit", "tidx_blks_read", "tidx_blks_hit"];
         known.extend(of_toast.map(|column| (column, Datum::Null)));
+        if let Some(table) = cx.catalog.table(table).filter(|_| !view.name.contains("_xact_")) {
+            known.extend(table_counts(table, cx).into_iter().flatten());
+        }
         counted(view, &known)
     };
     Ok(tables(cx, Which::of(view)).into_iter().map(row).collect())
+}
+
+fn bigint(count: u64) -> Datum {
+    Datum::Int8(count.cast_signed())
+}
+
+fn time(at: Option<i64>) -> Datum {
+    at.map_or(Datum::Null, Datum::Timestamp)
+}
+
+type Counts = Vec<(&'static str, Datum)>;
+
+fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
+    let usage = cx.session.relation_usage(table.oid, RelationKind::Table)?;
+    let indexes = cx.catalog.indexes_of(table.oid);
+    let indexes: Vec<_> =
+        indexes.filter_map(|index| cx.session.relation_usage(index.oid, RelationKind::Index)).collect();
+    let own = |count| bigint(usage.get(count));
+    let of_indexes = |count| bigint(indexes.iter().map(|index| index.get(count)).sum());
+    let stored = cx.statistics.and_then(|store| store.of(table)).map_or(0, |found| found.rows as i64);
+    let upkeep = usage.upkeep();
+    Some(vec![
+        ("seq_scan", own(RelationCount::Scans)),
+        ("seq_tup_read", own(RelationCount::RowsRead)),
+        ("idx_scan", of_indexes(RelationCount::Scans)),
+        ("idx_tup_fetch", of_indexes(RelationCount::RowsRead)),
+        ("n_tup_ins", own(RelationCount::Inserted)),
+        ("n_tup_upd", own(RelationCount::Updated)),
+        ("n_tup_del", own(RelationCount::Deleted)),
+        ("n_live_tup", Datum::Int8(usage.live_rows(stored))),
+        ("n_mod_since_analyze", own(RelationCount::ModifiedSinceAnalyze)),
+        ("n_ins_since_vacuum", own(RelationCount::InsertedSinceVacuum)),
+        ("last_vacuum", time(upkeep.vacuumed)),
+        ("last_analyze", time(upkeep.analyzed)),
+        ("vacuum_count", bigint(upkeep.vacuums)),
+        ("analyze_count", bigint(upkeep.analyzes)),
+    ])
+}
+
+fn index_counts(index: Oid, cx: &CatalogCx<'_>) -> Option<Counts> {
+    let usage = cx.session.relation_usage(cx.catalog.index(index)?.oid, RelationKind::Index)?;
+    let (scans, rows) = (usage.get(RelationCount::Scans), usage.get(RelationCount::RowsRead));
+    Some(vec![("idx_scan", bigint(scans)), ("idx_tup_read", bigint(rows)), ("idx_tup_fetch", bigint(rows))])
+}
+
+/// `starts`: when the sessions of its clients began.
+fn database_counts(database: Oid, starts: &[i64], cx: &CatalogCx<'_>) -> Option<Counts> {
+    let node = cx.session.node.as_ref()?;
+    let usage = node.usage.database(database, &node.catalog);
+    let (rows, reset, now) = (usage.rows(), usage.reset_at(), now());
+    let own = |count| bigint(usage.get(count));
+    let millis = |micros: u64| Datum::Float8(micros as f64 / 1000.0);
+    let open: u64 = starts.iter().map(|start| micros_between(reset.unwrap_or(*start).max(*start), now)).sum();
+    Some(vec![
+        ("xact_commit", own(DatabaseCount::Commits)),
+        ("xact_rollback", own(DatabaseCount::Rollbacks)),
+        ("tup_returned", bigint(rows.read)),
+        ("tup_fetched", bigint(rows.read_by_index)),
+        ("tup_inserted", bigint(rows.inserted)),
+        ("tup_updated", bigint(rows.updated)),
+        ("tup_deleted", bigint(rows.deleted)),
+        ("deadlocks", own(DatabaseCount::Deadlocks)),
+        ("session_time", millis(usage.get(DatabaseCount::SessionMicros) + open)),
+        ("active_time", millis(usage.get(DatabaseCount::ActiveMicros))),
+        ("sessions", own(DatabaseCount::Sessions)),
+        ("stats_reset", time(reset)),
+    ])
 }
 
 pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let (which, names) = (Which::of(view), cx.names());
     let row = |table: Oid, index: Oid, index_name: &str| {
         let (schema, relation) = names.relation(table)?;
-        let known = [
+        let mut known = vec![
             ("relid", oid(table)),
             ("indexrelid", oid(index)),
             ("schemaname", optional(names.schema(schema))),
             ("relname", name(relation)),
             ("indexrelname", name(index_name)),
         ];
+        known.extend(index_counts(index, cx).into_iter().flatten());
         Some(counted(view, &known))
     };
     let builtin = builtin::rows("pg_index").iter().filter(|_| which != Which::User);
@@ -110,16 +182,18 @@ pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
     let databases = database::databases(cx)?;
     let sessions = cx.session.sessions.activity();
     let row = |database: Row| {
-        let here =
-            sessions.iter().filter(|(_, a)| matches!(&database[0], Datum::Oid(oid) if *oid == a.database));
+        let id = if let Datum::Oid(id) = database[0] { id } else { Oid::NONE };
+        let here = sessions.iter().map(|(_, activity)| activity).filter(|activity| activity.database == id);
+        let starts: Vec<i64> = here.clone().filter(|a| a.client.is_some()).map(|a| a.backend_start).collect();
         let backends = Datum::Int4(i32::try_from(here.count()).unwrap_or(i32::MAX));
         // No checksums of pages: there are none here.
-        let known = [
+        let mut known = vec![
             ("datid", database[0].clone()),
             ("datname", database[1].clone()),
             ("numbackends", backends),
             ("checksum_failures", Datum::Null),
         ];
+        known.extend(database_counts(id, &starts, cx).into_iter().flatten());
         counted(view, &known)
     };
     // What belongs to no database has a row of its own.

@@ -1,7 +1,7 @@
 //! Ways to the rows of one table, with the values that name them.
 
 use crate::expr::{Compiled, EvalContext};
-use crate::table::TableCodec;
+use crate::table::{TableCodec, Through};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use std::sync::Arc;
@@ -102,6 +102,15 @@ impl Access {
                     && range.present.is_none()
             }
             Access::Key(_) | Access::List(_) | Access::Current(_) => false,
+        }
+    }
+
+    /// As EXPLAIN tells it: a table lies in the order of its primary key, and only a read of all of it is sequential.
+    pub(crate) fn through(&self) -> Through {
+        match self.index() {
+            Some(index) => Through::Index(index),
+            None if self.is_whole() => Through::Table,
+            None => Through::PrimaryKey,
         }
     }
 

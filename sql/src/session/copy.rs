@@ -31,7 +31,9 @@ impl Session {
 
     /// CopyDone: the number of rows.
     pub async fn copy_finish(&mut self, copy: CopyIn) -> Result<u64> {
-        self.with_context(async |cx| copy.finish(cx).await).await
+        let rows = self.with_context(async |cx| copy.finish(cx).await).await?;
+        self.measure_copy(rows);
+        Ok(rows)
     }
 
     /// More rows of COPY TO STDOUT.
@@ -42,6 +44,10 @@ impl Session {
         {
             copy.take_rows_from(shipped);
         }
-        self.with_context(async |cx| copy.next(cx, rows).await).await
+        let step = self.with_context(async |cx| copy.next(cx, rows).await).await?;
+        if let CopyStep::Done(rows) = step {
+            self.measure_copy(rows);
+        }
+        Ok(step)
     }
 }

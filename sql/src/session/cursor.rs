@@ -125,6 +125,7 @@ impl Session {
                 hold: false,
                 depth: self.txn.savepoints.len(),
                 created: self.statement_start,
+                spent: Default::default(),
             };
             self.portals.put(&name, portal);
         }

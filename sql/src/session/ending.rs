@@ -7,6 +7,7 @@ use super::run;
 use crate::Result;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
+use crate::shared::usage::DatabaseCount;
 use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use std::sync::Arc;
 
@@ -78,6 +79,7 @@ impl Session {
     }
 
     fn committed(&mut self) {
+        self.meter.database.add(DatabaseCount::Commits, 1);
         self.settings.end_transaction(None);
         self.end();
     }
@@ -139,6 +141,7 @@ impl Session {
     /// The client has left: what is open is rolled back, and its temporary objects go.
     pub async fn close(&mut self) {
         self.rollback();
+        self.measure_session();
         let database = self.info.database;
         let Some(catalog) = self.node.catalog.snapshot(database) else { return };
         if let Some(schema) = self.info.temporary_schema(&catalog) {
@@ -149,6 +152,7 @@ impl Session {
 
     /// The transaction has gone elsewhere: what the session did in it stays.
     pub(super) fn leave_transaction(&mut self) {
+        self.meter.database.add(DatabaseCount::Commits, 1);
         self.txn.deferred.clear();
         self.settings.end_transaction(None);
         self.end();
@@ -156,6 +160,7 @@ impl Session {
 
     /// Rolls back and forgets the transaction.
     pub(super) fn rollback(&mut self) {
+        self.meter.database.add(DatabaseCount::Rollbacks, u64::from(self.txn.phase != Phase::Idle));
         if let Some(handle) = self.txn.handle.take() {
             handle.rollback();
         }

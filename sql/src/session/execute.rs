@@ -2,6 +2,7 @@
 
 use super::deferred::Deferred;
 use super::lifecycle::{Session, Step};
+use super::meter::{Counting, Spent};
 use super::plan_cache::Known;
 use super::portals::{Formats, Portal, PortalState};
 use super::statements::Prepared;
@@ -17,7 +18,7 @@ use crate::parse::{Body, SessionStatement, Statement};
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, Source};
 use crate::shared::Phase;
-use crate::types::Datum;
+use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
@@ -61,6 +62,7 @@ impl Session {
                 search_path: Arc::default(),
                 settings: PlanSettings::default(),
                 uses: Arc::default(),
+                counted: Default::default(),
             });
         }
         if let Body::Copy(copy) = &statement.body {
@@ -78,8 +80,11 @@ impl Session {
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
         let (search_path, settings) = (info.search_path.clone(), info.plan_settings());
         let explained = self.explained(&statement, &info)?;
+        let began = now();
         let plan = run::prepare(catalog, info, explained.as_ref().unwrap_or(&statement), &declared)?;
-        Ok(Prepared::planned(statement, plan, declared, search_path, settings))
+        let mut prepared = Prepared::planned(statement, plan, declared, search_path, settings);
+        self.meter.planned(&mut prepared, began);
+        Ok(prepared)
     }
 
     /// What was analysed before for the same text and types, if it is still good.
@@ -122,6 +127,7 @@ impl Session {
         }
         fresh.from_sql = old.from_sql;
         fresh.uses = old.uses.clone();
+        fresh.counted.get_mut().parameters = old.counted.lock().parameters;
         Ok(fresh)
     }
 
@@ -147,7 +153,7 @@ impl Session {
         formats.check(columns.as_ref().map_or(0, |c| c.len()))?;
         prepared.uses.fetch_add(1, Ordering::Relaxed);
         let (depth, created) = (self.txn.savepoints.len(), self.statement_start);
-        Ok(Portal { prepared, columns, formats, state, hold: false, depth, created })
+        Ok(Portal { prepared, columns, formats, state, hold: false, depth, created, spent: Spent::default() })
     }
 
     /// A second copy of a portal whose statement is a transaction of its own, to be run when the first cannot be
@@ -163,11 +169,23 @@ impl Session {
         let (prepared, columns, formats) =
             (portal.prepared.clone(), portal.columns.clone(), portal.formats.clone());
         let Portal { hold, depth, created, .. } = *portal;
-        Some(Portal { prepared, columns, formats, state, hold, depth, created })
+        Some(Portal { prepared, columns, formats, state, hold, depth, created, spent: Spent::default() })
     }
 
     /// Runs a portal that memory alone can answer. `None`: nothing has happened, `run` does it.
     pub fn run_now(
+        &mut self,
+        portal: &mut Portal,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Option<Result<Step>> {
+        let mut sink = Counting { sink, rows: 0 };
+        let step = self.advance_now(portal, max_rows, &mut sink)?;
+        self.measure(portal, sink.rows, &step);
+        Some(step)
+    }
+
+    fn advance_now(
         &mut self,
         portal: &mut Portal,
         max_rows: Option<u64>,
@@ -215,6 +233,21 @@ impl Session {
         max_rows: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Step> {
+        let has_ended = matches!(portal.state, PortalState::Done);
+        let mut sink = Counting { sink, rows: 0 };
+        let step = self.advance(portal, max_rows, &mut sink).await;
+        if !has_ended {
+            self.measure(portal, sink.rows, &step);
+        }
+        step
+    }
+
+    async fn advance(
+        &mut self,
+        portal: &mut Portal,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Step> {
         loop {
             match std::mem::replace(&mut portal.state, PortalState::Done) {
                 PortalState::Ready { prepared, params } => {
@@ -236,7 +269,12 @@ impl Session {
                 PortalState::Session(params) => {
                     match Box::pin(self.utility(portal.prepared.clone(), params)).await? {
                         utility::Outcome::Done(tag) => return Ok(Step::Done(tag)),
-                        utility::Outcome::Next(state) => portal.state = state,
+                        utility::Outcome::Next(state) => {
+                            if let PortalState::Ready { prepared, .. } = &state {
+                                portal.spent.executes = Some(prepared.clone());
+                            }
+                            portal.state = state;
+                        }
                     }
                 }
                 PortalState::Fetch(mut fetch) => {

@@ -140,6 +140,7 @@ impl StatementImage {
             search_path: Arc::default(),
             settings: PlanSettings::default(),
             uses: Arc::default(),
+            counted: Default::default(),
         })
     }
 }

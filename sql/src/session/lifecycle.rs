@@ -1,6 +1,7 @@
 //! A session from its start: its state, the picture of it that statements get, the begin of commands
 //! and transactions.
 
+use super::meter::Meter;
 use super::plan_cache::Analysed;
 use super::portals::Portals;
 use super::role::Roles;
@@ -18,6 +19,7 @@ use crate::node::SqlNode;
 use crate::privilege::member;
 use crate::settings::{Settings, Source};
 use crate::shared::hub::SessionEntry;
+use crate::shared::usage::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
 use crate::types::now;
 use crate::{Oid, Result};
@@ -60,6 +62,7 @@ pub struct Session {
     pub(super) portals: Portals,
     pub(super) analysed: Analysed,
     pub(super) notices: Vec<Notice>,
+    pub(super) meter: Meter,
     pub(super) info: Arc<SessionInfo>,
     /// The newest committed catalog, through a handle that this session alone counts, and the
     /// publication it is as new as.
@@ -104,6 +107,7 @@ impl Session {
             format: settings.live().format.clone(),
             lock_timeout: None,
             read_from: settings.live().read_from,
+            tracking: settings.live().tracking,
             sequences: Arc::default(),
             nap: Arc::default(),
             effects: Arc::default(),
@@ -121,6 +125,8 @@ impl Session {
             saga: None,
         };
         info.introduce(&mut start.entry.handle.activity.lock());
+        let database = start.node.usage.database(start.database, &start.node.catalog);
+        database.add(DatabaseCount::Sessions, u64::from(start.entry.has_client()));
         Session {
             node: start.node,
             entry: start.entry,
@@ -131,6 +137,7 @@ impl Session {
             portals: Portals::shown_by(info.kept.clone()),
             analysed: Analysed::default(),
             notices: Vec::new(),
+            meter: Meter::new(database),
             info: Arc::new(info),
             catalog: (u64::MAX, Arc::default()),
             info_key: (u64::MAX, storage::Ts::default(), 0),
@@ -240,6 +247,7 @@ impl Session {
             format: self.settings.live().format.clone(),
             lock_timeout: self.settings.live().lock_timeout,
             read_from: self.settings.live().read_from,
+            tracking: self.settings.live().tracking,
             settings: self.settings.picture(),
             ..SessionInfo::clone(&self.info)
         });
@@ -257,6 +265,7 @@ impl Session {
     /// The session waits for its client: a cancel from now on comes too late.
     pub fn idle(&mut self) {
         self.entry.handle.cancel.rest();
+        self.settle_latency();
         self.follow_transaction_timeout();
         let mut activity = self.entry.handle.activity.lock();
         activity.rest(self.txn.phase);

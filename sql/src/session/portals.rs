@@ -1,6 +1,7 @@
 //! Portals: a statement with its parameters, on its way. Cursors of SQL's DECLARE are portals too.
 
 use super::cursor::Cursor;
+use super::meter::Spent;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
 use crate::follower::Shipped;
@@ -103,6 +104,7 @@ pub struct Portal {
     pub depth: usize,
     /// Microseconds since 2000-01-01 UTC.
     pub created: i64,
+    pub(super) spent: Spent,
 }
 
 impl Portal {

@@ -8,6 +8,7 @@ use super::statements::Prepared;
 use crate::error::Notice;
 use crate::parse::escapes::with_marks;
 use crate::parse::fingerprint::{Fingerprint, Literal, fingerprint};
+use crate::parse::normal::Parameters;
 use crate::parse::{self, Statement};
 use crate::plan::{PlanContext, has_failing_constant};
 use crate::shared::Phase;
@@ -85,7 +86,8 @@ impl Session {
         let mut statements = parse::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
-        let prepared = self.analyse(Some(statement), types).ok()?;
+        let mut prepared = self.analyse(Some(statement), types).ok()?;
+        prepared.counted.get_mut().parameters = Parameters::OfLiterals;
         let plan = prepared.plan.as_ref()?;
         let same_way = plan.finds_its_rows() || plan.reads_a_range();
         (same_way && prepared.params.len() == found.literals.len()).then(|| Arc::new(prepared))
@@ -138,12 +140,12 @@ impl Session {
 
     /// A statement of a batch has run: `last` commits the batch's transaction.
     pub async fn finish(&mut self, last: bool) -> Result<()> {
-        if last && self.txn.phase == Phase::Implicit { self.commit().await } else { Ok(()) }
+        if last && self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
     }
 
     /// Sync, or the end of a query string.
     pub async fn sync(&mut self) -> Result<()> {
-        if self.txn.phase == Phase::Implicit { self.commit().await } else { Ok(()) }
+        if self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Prepared statements: one name space for the protocol's Parse and SQL's PREPARE.
 
+use super::meter::Counted;
 use super::run;
 use crate::catalog::CatalogSnapshot;
 use crate::info::kept::{Kept, KeptStatement};
@@ -8,6 +9,7 @@ use crate::ir::OutputColumn;
 use crate::parse::Statement;
 use crate::plan::Plan;
 use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,6 +38,7 @@ pub struct Prepared {
     pub settings: PlanSettings,
     /// How often it was bound.
     pub uses: Arc<AtomicU64>,
+    pub(super) counted: Mutex<Counted>,
 }
 
 impl Prepared {
@@ -176,6 +179,7 @@ impl Prepared {
             search_path: Arc::default(),
             settings: PlanSettings::default(),
             uses: Arc::default(),
+            counted: Default::default(),
         }
     }
 
@@ -198,6 +202,7 @@ impl Prepared {
             search_path,
             settings,
             uses: Arc::default(),
+            counted: Default::default(),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is refused with 0A000.
-const ONLY: [(&str, &[&str]); 9] = [
+const ONLY: [(&str, &[&str]); 8] = [
     ("transform_null_equals", &["off"]),
     ("array_nulls", &["on"]),
     ("default_tablespace", &["", "pg_default"]),
@@ -17,7 +17,6 @@ const ONLY: [(&str, &[&str]); 9] = [
     ("lc_monetary", &["C", "POSIX"]),
     ("lc_numeric", &["C", "POSIX"]),
     ("lc_time", &["C", "POSIX"]),
-    ("track_counts", &["off"]),
 ];
 
 /// The longest application_name, as NAMEDATALEN cuts it.

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-const DEFAULTS: [(&str, &str); 18] = [
+const DEFAULTS: [(&str, &str); 17] = [
     ("archive_command", "(disabled)"),
     ("client_encoding", "UTF8"),
     ("data_checksums", "on"),
@@ -26,13 +26,12 @@ const DEFAULTS: [(&str, &str); 18] = [
     ("ssl_library", "rustls"),
     ("TimeZone", "UTC"),
     ("timezone_abbreviations", "Default"),
-    ("track_counts", "off"),
     ("unix_socket_directories", ""),
 ];
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
 /// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
-const ACTING: [&str; 42] = [
+const ACTING: [&str; 43] = [
     "application_name",
     "bytea_output",
     "client_connection_check_interval",
@@ -69,6 +68,7 @@ const ACTING: [&str; 42] = [
     "tcp_keepalives_interval",
     "tcp_user_timeout",
     "TimeZone",
+    "track_counts",
     "transaction_deferrable",
     "transaction_isolation",
     "transaction_read_only",

@@ -2,6 +2,7 @@
 
 use super::definition::Definition;
 use super::log::Logging;
+use super::tracking::Tracking;
 use crate::parse::Isolation;
 use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
@@ -33,6 +34,7 @@ pub struct Live {
     /// `None`: every statement sees every commit.
     pub max_staleness: Option<Duration>,
     pub log: Logging,
+    pub tracking: Tracking,
     /// Counts changes of anything here, so that pictures derived from it know when they are old.
     pub version: u64,
 }
@@ -102,6 +104,7 @@ impl Default for Live {
             read_from: ReadFrom::Leader,
             max_staleness: None,
             log: Logging::default(),
+            tracking: Tracking::default(),
             version: 0,
         }
     }
@@ -111,6 +114,7 @@ impl Live {
     /// Takes over a changed, already accepted value.
     pub(super) fn apply(&mut self, definition: &Definition, value: &str) {
         self.version += 1;
+        self.tracking.apply(definition.name, value);
         match definition.name {
             "DateStyle" => self.date_style(value),
             "TimeZone" => self.format.time_zone = time_zone(value).unwrap_or(TimeZone::UTC),

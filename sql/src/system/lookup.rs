@@ -2,7 +2,7 @@
 
 use super::{
     SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, job, lock, objects, privileges,
-    properties, server, session, sets, size, standard, transaction, visibility,
+    properties, server, session, sets, size, standard, transaction, usage, visibility,
 };
 use crate::Oid;
 use crate::kernels::by_oid;
@@ -22,10 +22,11 @@ const FAMILIES: &[Table] = &[
     session::TABLE,
     size::TABLE,
     transaction::TABLE,
+    usage::TABLE,
     visibility::TABLE,
 ];
 
-const SET_FAMILIES: &[SetTable] = &[sets::SETS, transaction::SETS];
+const SET_FAMILIES: &[SetTable] = &[sets::SETS, transaction::SETS, usage::SETS];
 
 /// Functions that PostgreSQL defines in SQL.
 const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];

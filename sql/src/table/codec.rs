@@ -4,12 +4,13 @@ use super::current::UserTypes;
 use super::index::IndexCodec;
 use super::nested;
 use super::successor::Successor;
+use super::usage::TableUsage;
 use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
 use crate::types::{self, Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, prefix_span, table_prefix};
 use storage::row::{Layout, Presence, RowReader, RowWriter, layout_id};
@@ -85,6 +86,7 @@ pub struct TableCodec {
     user_types: UserTypes,
     /// Those of the table, then what its writers keep of its successor.
     pub indexes: Vec<IndexCodec>,
+    pub(super) usage: OnceLock<TableUsage>,
 }
 
 impl TableCodec {
@@ -130,6 +132,7 @@ impl TableCodec {
             types,
             key,
             indexes,
+            usage: OnceLock::new(),
         }))
     }
 

@@ -43,6 +43,14 @@ pub(super) fn tokens_with_escapes(text: &str) -> Result<Vec<TokenWithSpan>> {
     read(text, false, true)
 }
 
+/// As `tokens`, but no more than about `most`: the rest of the text is not looked at.
+pub(super) fn first_tokens(text: &str, most: usize) -> Result<Vec<TokenWithSpan>> {
+    let out = Vec::with_capacity(most.min(text.len() / 4 + 4));
+    let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names: false, escapes: false };
+    while lexer.out.len() < most && lexer.step()? {}
+    Ok(lexer.out)
+}
+
 fn read(text: &str, takes_names: bool, escapes: bool) -> Result<Vec<TokenWithSpan>> {
     let out = Vec::with_capacity(text.len() / 4 + 4);
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names, escapes };

@@ -10,7 +10,7 @@
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `definition`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
-//! - `secrets`: statements as a log may show them.
+//! - `secrets`: statements as a log may show them. `normal`: statements without their constants.
 //! - `words`: the small enums that statements and the catalog have in common.
 //!
 //! A `Statement` is classified once, here: what the binder binds, what changes the catalog, what the
@@ -33,6 +33,7 @@ mod identity;
 pub mod keywords;
 pub mod lexer;
 mod locking;
+pub mod normal;
 mod past;
 mod place;
 pub mod plpgsql;

@@ -20,6 +20,9 @@ pub struct ViewDescriptor {
     pub acl: Option<Vec<AclItem>>,
     #[serde(default)]
     pub comment: Option<String>,
+    /// The extension that it is a part of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extension: Option<Oid>,
 }
 
 /// What makes a table a materialized view.

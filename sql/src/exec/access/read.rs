@@ -3,7 +3,7 @@
 use crate::expr::EvalContext;
 use crate::plan::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 use crate::resources::aside::let_others_go;
-use crate::table::{IndexCodec, TableCodec, push_key};
+use crate::table::{IndexCodec, TableCodec, Through, push_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use storage::engine::{Direction, Span};
@@ -29,6 +29,8 @@ pub(crate) struct Cursor {
     direction: Direction,
     /// Spans that come after the one in work.
     later: std::vec::IntoIter<Span>,
+    /// What its rows count for.
+    counted: Option<Through>,
 }
 
 enum Source {
@@ -56,6 +58,7 @@ impl Cursor {
             ahead: BLOCK_ROWS,
             direction: read.direction,
             later: vec![].into_iter(),
+            counted: read.codec.count_scan(eval.call.session, read.access.through()),
         };
         let codec = &read.codec;
         match &read.access {
@@ -64,6 +67,7 @@ impl Cursor {
                     && let Some(row) = lookup(&cursor.view, &key).await?
                 {
                     cursor.block.push(&key, &row);
+                    codec.count_rows(cursor.counted, 1);
                 }
             }
             Access::Current(_) => {
@@ -160,6 +164,7 @@ impl Cursor {
             };
             self.more = self.more || self.next_span();
             if !self.block.is_empty() {
+                codec.count_rows(self.counted, self.block.len());
                 return Ok(true);
             }
         }
@@ -403,6 +408,7 @@ pub(crate) fn table_cursor(view: ReadView, span: Span) -> Cursor {
         ahead: BLOCK_ROWS,
         direction: Direction::Forward,
         later: vec![].into_iter(),
+        counted: None,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
+use super::tally::{Lasting, Tally};
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
 use crate::info::locks::SessionLocks;
@@ -54,6 +55,7 @@ pub struct TxnHandle {
     pub(crate) steps: Steps,
     pub(crate) large_objects: OpenObjects,
     pub(crate) audit: Audit,
+    pub(crate) tally: Tally,
 }
 
 /// A place to roll back to.
@@ -68,6 +70,7 @@ pub struct Savepoint {
     locks: usize,
     large_objects: Since,
     audit: usize,
+    tally: Vec<Lasting>,
 }
 
 /// What a statement sees, while statements of functions and triggers run inside of it.
@@ -95,6 +98,7 @@ impl TxnHandle {
             steps: Steps::One,
             large_objects: OpenObjects::default(),
             audit: Audit::default(),
+            tally: Tally::default(),
         }
     }
 
@@ -286,6 +290,7 @@ impl TxnHandle {
             locks: self.locks.mark(),
             large_objects: self.large_objects.now(),
             audit: self.audit.mark(),
+            tally: self.tally.mark(),
         }
     }
 
@@ -308,6 +313,7 @@ impl TxnHandle {
         self.locks.rollback_to(savepoint.locks);
         self.large_objects.rollback_to(savepoint.large_objects);
         self.audit.rollback_to(savepoint.audit);
+        self.tally.rollback_to(&savepoint.tally);
         match &mut self.open {
             Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),
@@ -374,6 +380,7 @@ impl TxnHandle {
             let committed = committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
             self.audit.settle(Outcome::of_commit(&committed));
             committed?;
+            self.tally.commit();
             // Who is told of the commit finds its locks free.
             drop(self);
             Ok(then())
@@ -394,9 +401,10 @@ impl TxnHandle {
         }
     }
 
-    /// The store's transaction alone, with its number if it has one.
+    /// The store's transaction alone, with its number if it has one. Its rows count as committed.
     pub fn into_transaction(mut self, node: &SqlNode) -> (Transaction, Option<RunningXid>) {
         self.begin(node);
+        self.tally.commit();
         (*self.open.take().expect("begun above"), self.locks.identity.take_xid())
     }
 

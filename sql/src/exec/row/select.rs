@@ -95,7 +95,11 @@ pub(crate) fn run_now(
     };
     let mut values = vec![Datum::Null; read.codec.width()];
     let decode = |row: &Bytes| read.codec.decode(&key, row, &read.wanted, &mut values);
-    Some(match cx.txn.read_cached(cx.node, &key, decode) {
+    let found = cx.txn.read_cached(cx.node, &key, decode);
+    if !matches!(found, Lookup::Wait) {
+        read.codec.count_lookup(cx.info, matches!(found, Lookup::Found(_)));
+    }
+    Some(match found {
         Lookup::Wait => return None,
         Lookup::Absent => Ok(Progress::Done("SELECT 0".into())),
         Lookup::Found(decoded) => decoded.and_then(|()| match passes(read, &eval, &values)? {
@@ -117,7 +121,9 @@ async fn point(
 ) -> Result<Progress> {
     let none = || Ok(Progress::Done("SELECT 0".into()));
     let Some(mut key) = whole_key(&read.codec, bounds, eval)? else { return none() };
-    let Some(row) = cx.txn.view(cx.node).get(&key).await.map_err(txn_error)? else { return none() };
+    let found = cx.txn.view(cx.node).get(&key).await.map_err(txn_error)?;
+    read.codec.count_lookup(cx.info, found.is_some());
+    let Some(row) = found else { return none() };
     let mut values = vec![Datum::Null; read.codec.width()];
     read.codec.decode(&key, &row, &read.wanted, &mut values)?;
     if !passes(read, eval, &values)? {

@@ -28,7 +28,7 @@ use super::{BulkRows, constraint, foreign_key, shared_key};
 use crate::exec::access::deferred::keys::Missing;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::access::sequence::fetch_for_row;
-use crate::exec::access::{ExecContext, Progress, RowSink, Timing};
+use crate::exec::access::{ExecContext, Progress, RowChange, RowSink, Timing};
 use crate::exec::batch::{self as relational, BatchState, GivenRows};
 use crate::exec::row::select::{self, SelectState, project};
 use crate::expr::{CallContext, EvalContext};
@@ -352,6 +352,7 @@ impl Change<'_, '_> {
         let row_id = if self.codec().has_row_id() { self.cx.node.next_row_id().await? } else { 0 };
         if let Some(bulk) = &mut self.bulk {
             self.affected += 1;
+            self.cx.txn.tally.add(&self.modify.codec, self.cx.info, RowChange::Insert);
             let mut row = self.modify.codec.encoder()?;
             row.set_all(&values);
             return bulk.gather(self.modify, &self.eval, &values, &mut row, row_id, self.affected);
@@ -366,7 +367,7 @@ impl Change<'_, '_> {
         self.check_references(None, &values).await?;
         self.keep_for_triggers(TriggerEvent::Insert, None, Some(&values))?;
         let xmax = self.xmax(Oid::NONE);
-        self.changed(&values, &xmax).await
+        self.changed(RowChange::Insert, &values, &xmax).await
     }
 
     /// What RETURNING of an INSERT reads behind the row: the transaction that had locked it.
@@ -376,7 +377,8 @@ impl Change<'_, '_> {
 
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
     /// tables; a buffer that grew too large goes to the range.
-    async fn changed(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+    async fn changed(&mut self, change: RowChange, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        self.cx.txn.tally.add(&self.modify.codec, self.cx.info, change);
         self.affected += 1;
         match &self.modify.returning {
             None => {}
@@ -579,7 +581,7 @@ impl Change<'_, '_> {
         }
         self.erase(key, &row).await?;
         self.keep_for_triggers(TriggerEvent::Delete, Some(&row), None)?;
-        self.changed(&row, &elsewhere).await?;
+        self.changed(RowChange::Delete, &row, &elsewhere).await?;
         self.left_behind(&row, None)
     }
 
@@ -645,7 +647,7 @@ impl Change<'_, '_> {
         }
         self.check_references(Some(old), &values).await?;
         self.keep_for_triggers(TriggerEvent::Update, Some(old), Some(&values))?;
-        self.changed(&values, elsewhere).await?;
+        self.changed(RowChange::Update, &values, elsewhere).await?;
         self.left_behind(old, Some(values))
     }
 

@@ -8,6 +8,7 @@ use crate::ir::{Expr, ExprKind};
 use crate::pgcatalog::condition;
 use crate::plan::TableRead;
 use crate::plan::size::TableSize;
+use crate::table::Through;
 use crate::types::TypeRef;
 use storage::engine::Direction;
 
@@ -28,10 +29,12 @@ pub(crate) struct Shown<'a> {
 
 pub(crate) fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo) -> Node {
     let table = &shown.read.codec.table;
-    let (kind, index) = match (&shown.read.access, shown.read.access.index()) {
-        (_, Some(index)) => ("Index Scan", Some(shown.read.codec.indexes[index].name.clone())),
-        (access, None) if access.is_whole() => ("Seq Scan", None),
-        _ => ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone())),
+    let (kind, index) = match shown.read.access.through() {
+        Through::Index(index) => ("Index Scan", Some(shown.read.codec.indexes[index].name.clone())),
+        Through::Table => ("Seq Scan", None),
+        Through::PrimaryKey => {
+            ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone()))
+        }
     };
     let prefix = shown.qualified.then_some(shown.alias);
     let mut node = Node::new(kind);

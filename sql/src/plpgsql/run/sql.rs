@@ -6,7 +6,9 @@ use crate::exec::access::{ExecContext, run_inner};
 use crate::parse::Piece;
 use crate::parse::plpgsql::ast::{Command, Into, Source};
 use crate::plan::{PlanKind, plan_inner};
-use crate::types::{Datum, TypeRef};
+use crate::settings::Track;
+use crate::shared::usage::micros_between;
+use crate::types::{Datum, TypeRef, now};
 use crate::{Oid, Result, SqlError, SqlState};
 
 impl Run<'_> {
@@ -29,14 +31,14 @@ impl Run<'_> {
             values.push(value);
         }
         let text = Piece::from(text.as_str());
-        let answered = self.statement(&text, ParamTypes::declared(&types), values, cx).await;
+        let answered = self.counted(&text, ParamTypes::declared(&types), values, cx).await;
         answered.map_err(|error| error.within_text("SQL statement", &text))
     }
 
     /// Runs a statement of the body over its variables.
     pub(super) async fn query(&mut self, text: &Piece, cx: &mut ExecContext<'_>) -> Result<Rows> {
         let (params, values) = self.variables.as_params(text);
-        let answered = self.statement(text, params, values, cx).await;
+        let answered = self.counted(text, params, values, cx).await;
         answered.map_err(|error| match self.variables.is_of_sql() {
             true => error,
             false => error.within_text("SQL statement", text),
@@ -123,6 +125,22 @@ impl Run<'_> {
         }
     }
 
+    /// Runs a statement that the body has as such, not for an expression: `pg_stat_statements.track = all` counts these.
+    async fn counted(
+        &mut self,
+        text: &Piece,
+        params: ParamTypes,
+        values: Vec<Datum>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Rows> {
+        let began = (cx.info.tracking.statements == Track::All).then(now);
+        let rows = self.statement(text, params, values, cx).await?;
+        if let Some(began) = began {
+            cx.info.count_inner(text, micros_between(began, now()), self.rows);
+        }
+        Ok(rows)
+    }
+
     /// Runs one statement; its columns and rows.
     pub(super) async fn statement(
         &mut self,
@@ -149,7 +167,7 @@ impl Run<'_> {
         let (params, values) = self.variables.as_params(text);
         let plan = plan_inner(self.plans, text, params.clone(), cx.txn.catalog().shared(), cx.info)?;
         let PlanKind::Procedure(procedure) = &plan.kind else {
-            return self.statement(text, params, values, cx).await.map(drop);
+            return self.counted(text, params, values, cx).await.map(drop);
         };
         let mut targets = vec![];
         for (at, column) in procedure.answers.iter().zip(plan.columns.iter().flatten()) {
@@ -164,7 +182,7 @@ impl Run<'_> {
             }
             targets.push(target);
         }
-        let (columns, rows) = self.statement(text, params, values, cx).await?;
+        let (columns, rows) = self.counted(text, params, values, cx).await?;
         if targets.is_empty() {
             return Ok(());
         }

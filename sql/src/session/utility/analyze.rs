@@ -7,6 +7,7 @@ use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
 use crate::session::lifecycle::Session;
 use crate::session::run;
+use crate::shared::usage::RelationKind;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 
 impl Session {
@@ -36,13 +37,24 @@ impl Session {
                 let what = if vacuum { "vacuum" } else { "analyze" };
                 let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");
                 self.warn(SqlState::WARNING, message);
-            } else if analyze {
+                continue;
+            }
+            let usage = info.relation_usage(table, RelationKind::Table).filter(|_| info.tracking.counts);
+            if let Some(usage) = usage.as_ref().filter(|_| vacuum) {
+                usage.vacuumed();
+            }
+            if analyze {
                 let view = match &mut self.txn.handle {
                     Some(handle) => handle.open(&self.node).fresh_view(),
                     None => self.node.db.view(self.node.db.snapshot_ts()),
                 };
                 let cancel = self.entry.handle.cancel.clone();
-                analyze::analyze(&self.node, &catalog, table, view, cancel).await?;
+                let rows = analyze::analyze(&self.node, &catalog, table, view, cancel).await?;
+                if let Some(usage) = usage {
+                    // The transaction's own rows are added when it commits.
+                    let own = self.txn.handle.as_ref().map_or(0, |handle| handle.tally.growth(&usage));
+                    usage.analyzed(rows - own);
+                }
             }
         }
         done(if vacuum { "VACUUM" } else { "ANALYZE" })

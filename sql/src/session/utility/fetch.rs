@@ -60,6 +60,7 @@ impl Session {
             hold: *hold,
             depth: self.txn.savepoints.len(),
             created: self.statement_start,
+            spent: Default::default(),
         };
         self.portals.put(name, portal);
         done("DECLARE CURSOR")

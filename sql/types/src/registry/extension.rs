@@ -1,7 +1,8 @@
 //! The extensions that CREATE EXTENSION knows.
 //!
 //! Two ways to bring something, and one extension may use both:
-//! - `script` makes functions in SQL, over functions of the server's own, which stand in the places of their calls.
+//! - `script` makes functions in SQL, over functions of the server's own, which stand in the places of their calls,
+//!   and views over them.
 //! - `rows` are types, functions, operators, casts, operator classes and aggregates whose work kernels do. They are part of
 //!   the registry, so that execution, storage and clients treat them as built-in ones, but names find them only in databases
 //!   that have the extension, through its schema.
@@ -26,7 +27,7 @@ pub struct Known {
     pub name: &'static str,
     pub version: &'static str,
     pub comment: &'static str,
-    /// Statements that make functions in SQL.
+    /// Statements that make functions in SQL, and views.
     pub script: &'static str,
     /// Lines of the name of a catalog and its columns.
     rows: &'static str,
@@ -111,6 +112,14 @@ pub const ALL: &[Known] = &[
         missing: &[],
     },
     Known {
+        name: "pg_stat_statements",
+        version: "1.10",
+        comment: "track planning and execution statistics of all SQL statements executed",
+        script: include_str!("extension/pg_stat_statements.sql"),
+        rows: "",
+        missing: &[],
+    },
+    Known {
         name: "pg_trgm",
         version: "1.6",
         comment: "text similarity measurement and index searching based on trigrams",
@@ -187,7 +196,7 @@ pub fn lacking(function: &str) -> Option<&'static Known> {
 impl Known {
     /// Whether others than superusers may create it.
     pub fn is_trusted(&self) -> bool {
-        self.name != "bloom"
+        !matches!(self.name, "bloom" | "pg_stat_statements")
     }
 
     /// The rows that it brings to a catalog of `pg_catalog`.

@@ -92,6 +92,8 @@ impl Input {
             Source::Pieces { pieces, memory, piece } => loop {
                 if let Some(reader) = piece {
                     if let Some(batch) = reader.next(&plan.read.codec, env)? {
+                        let counted = env.info.tracking.counts.then(|| plan.read.access.through());
+                        plan.read.codec.count_rows(counted, batch.1);
                         return Ok(Some(batch));
                     }
                     *piece = None;
@@ -138,6 +140,7 @@ async fn next_rows(
 /// The pieces of the table, those of an earlier scan if its rows are the same.
 async fn cut(plan: &ScanPlan, env: &QueryEnv, memory: &dyn MemoryPool) -> Result<Cut> {
     let codec = &plan.read.codec;
+    codec.count_scan(&env.info, plan.read.access.through());
     let params = env.params();
     let Some(span) = row_span(&plan.read, &env.eval(&params))? else { return Ok(Cut::Read(vec![])) };
     let most = (plan.size.all / PIECE_ROWS).clamp(1.0, MOST_PIECES) as usize + 1;

@@ -148,7 +148,9 @@ impl Search<'_, '_> {
         };
         let Some(key) = whole_key(codec, bounds, &self.over(row))? else { return Ok(()) };
         self.rows += 1;
-        if let Some(bytes) = lookup(&self.view, &key).await? {
+        let found = lookup(&self.view, &key).await?;
+        codec.count_lookup(self.cx.info, found.is_some());
+        if let Some(bytes) = found {
             self.add_stored((table, read), row, (&key, &bytes), joined)?;
         }
         Ok(())

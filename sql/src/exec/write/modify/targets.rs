@@ -92,7 +92,9 @@ impl Targets {
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
                 // A row that the snapshot does not have is no target, and is not waited for.
-                if !change.sees(&key).await? {
+                let is_seen = change.sees(&key).await?;
+                read.codec.count_lookup(change.cx.info, is_seen);
+                if !is_seen {
                     return Ok(None);
                 }
                 let locked = change.lock(&key, change.strength()).await?;

@@ -1,0 +1,103 @@
+//! The counters of one table or index.
+
+use super::striped::Sums;
+use crate::types::now;
+use parking_lot::Mutex;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RelationKind {
+    Table,
+    Index,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RelationCount {
+    /// Of a table: the reads of all of it. Of an index: the searches.
+    Scans,
+    RowsRead,
+    /// These three count also what was rolled back.
+    Inserted,
+    Updated,
+    Deleted,
+    /// Rows that commits have added since `Upkeep::rows` was true, less those that they took away.
+    Growth,
+    ModifiedSinceAnalyze,
+    InsertedSinceVacuum,
+}
+
+pub(crate) struct RelationUsage {
+    pub(super) kind: RelationKind,
+    sums: Sums<8>,
+    upkeep: Mutex<Upkeep>,
+}
+
+/// What changes seldom. Times are microseconds since 2000-01-01 UTC.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Upkeep {
+    /// `None`: what the stored statistics say.
+    rows: Option<i64>,
+    pub(crate) analyzed: Option<i64>,
+    pub(crate) analyzes: u64,
+    pub(crate) vacuumed: Option<i64>,
+    pub(crate) vacuums: u64,
+}
+
+impl RelationUsage {
+    pub(super) fn new(kind: RelationKind) -> RelationUsage {
+        RelationUsage { kind, sums: Sums::default(), upkeep: Mutex::default() }
+    }
+
+    pub(crate) fn add(&self, count: RelationCount, amount: u64) {
+        self.sums.add(count as usize, amount);
+    }
+
+    pub(crate) fn get(&self, count: RelationCount) -> u64 {
+        self.sums.sum(count as usize)
+    }
+
+    pub(crate) fn upkeep(&self) -> Upkeep {
+        *self.upkeep.lock()
+    }
+
+    /// An estimate of the rows. `stored`: what ANALYZE found before the node began to count.
+    pub(crate) fn live_rows(&self, stored: i64) -> i64 {
+        let growth = self.get(RelationCount::Growth).cast_signed();
+        self.upkeep().rows.unwrap_or(stored).saturating_add(growth).max(0)
+    }
+
+    fn has_rows(&self, rows: i64) {
+        self.upkeep.lock().rows = Some(rows);
+        self.sums.clear(RelationCount::Growth as usize);
+    }
+
+    pub(crate) fn truncated(&self) {
+        self.has_rows(0);
+        self.sums.clear(RelationCount::InsertedSinceVacuum as usize);
+    }
+
+    pub(crate) fn analyzed(&self, rows: i64) {
+        self.has_rows(rows);
+        self.sums.clear(RelationCount::ModifiedSinceAnalyze as usize);
+        let mut upkeep = self.upkeep.lock();
+        upkeep.analyzed = Some(now());
+        upkeep.analyzes += 1;
+    }
+
+    pub(crate) fn vacuumed(&self) {
+        self.sums.clear(RelationCount::InsertedSinceVacuum as usize);
+        let mut upkeep = self.upkeep.lock();
+        upkeep.vacuumed = Some(now());
+        upkeep.vacuums += 1;
+    }
+
+    pub(super) fn reset(&self) {
+        self.sums.clear_all();
+        *self.upkeep.lock() = Upkeep { rows: Some(0), ..Upkeep::default() };
+    }
+}
+
+impl std::fmt::Debug for RelationUsage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RelationUsage")
+    }
+}

@@ -1,0 +1,104 @@
+//! What sessions have counted (`shared::usage`): the functions behind the extension `pg_stat_statements`, and the resets.
+
+use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
+use crate::catalog::Descriptor;
+use crate::kernels::set::Rows;
+use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
+use crate::shared::NodeView;
+use crate::shared::usage::{RelationKind, StatementUsage, Times};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+
+pub(super) const TABLE: Table = &[
+    // Every query reads the counters anew, and nothing waits to be written to them.
+    ("pg_stat_clear_snapshot", |_, _| void()),
+    ("pg_stat_force_next_flush", |_, _| void()),
+    ("pg_stat_reset", reset_database),
+    ("pg_stat_reset_single_table_counters", reset_relation),
+    ("statement_usage_info", info),
+    ("statement_usage_reset", reset_statements),
+];
+
+pub(super) const SETS: SetTable = &[("statement_usage", statements)];
+
+fn void() -> Result<Datum> {
+    Ok(Datum::text(""))
+}
+
+fn node<'c>(cx: &SystemContext<'c>) -> Result<&'c NodeView> {
+    cx.session.node.as_deref().ok_or_else(|| SqlError::internal("counters without a session"))
+}
+
+fn bigint(count: u64) -> (Oid, Datum) {
+    (Oid::INT8, Datum::Int8(count.cast_signed()))
+}
+
+fn statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
+    let (shows_text, role) = (is_true(args, 0), cx.session.role);
+    let sees_all = has_rights_of(cx.catalog, role, READ_ALL_STATS);
+    let all = node(cx)?.usage.statements.all().into_iter().filter(|usage| usage.calls().count > 0);
+    Ok(Box::new(all.map(move |usage| Ok(statement(&usage, sees_all || usage.key.role == role, shows_text)))))
+}
+
+fn statement(usage: &StatementUsage, is_seen: bool, shows_text: bool) -> Datum {
+    let key = usage.key;
+    let text = if is_seen { usage.text.as_str() } else { "<insufficient privilege>" };
+    let plan = usage.plan.lock().clone().filter(|_| is_seen);
+    let mut fields = vec![
+        (Oid::OID, Datum::Oid(key.role)),
+        (Oid::OID, Datum::Oid(key.database)),
+        (Oid::BOOL, Datum::Bool(key.is_top_level)),
+        (Oid::INT8, if is_seen { Datum::Int8(key.id) } else { Datum::Null }),
+        (Oid::TEXT, if shows_text { Datum::text(text) } else { Datum::Null }),
+    ];
+    for Times { count, total, least, most, mean, deviation } in [usage.plans(), usage.calls()] {
+        fields.push(bigint(count));
+        fields.extend([total, least, most, mean, deviation].map(|time| (Oid::FLOAT8, Datum::Float8(time))));
+    }
+    fields.extend([bigint(usage.rows()), (Oid::TEXT, plan.as_deref().map_or(Datum::Null, Datum::text))]);
+    Datum::record(fields)
+}
+
+fn info(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    let (evictions, since) = node(cx)?.usage.statements.evictions();
+    Ok(Datum::record(vec![bigint(evictions), (Oid::TIMESTAMPTZ, Datum::Timestamp(since))]))
+}
+
+/// By role, database and statement; 0 stands for all. Others than superusers are granted the extension's function.
+fn reset_statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    if !cx.session.superuser {
+        let message = "permission denied for function statement_usage_reset";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    let (role, database) = (oid(args, 0)?, oid(args, 1)?);
+    let Some(&Datum::Int8(id)) = args.get(2) else { return Err(wrong("bigint")) };
+    node(cx)?.usage.statements.reset(|key| {
+        [Oid::NONE, key.role].contains(&role)
+            && [Oid::NONE, key.database].contains(&database)
+            && [0, key.id].contains(&id)
+    });
+    void()
+}
+
+fn reset_database(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
+    let node = node(cx)?;
+    // Tables that nobody has used yet would go on showing the rows of their stored statistics.
+    for object in cx.catalog.objects().filter(|object| matches!(&***object, Descriptor::Table(_))) {
+        cx.session.relation_usage(object.oid(), RelationKind::Table);
+    }
+    node.usage.database(cx.session.database, &node.catalog).reset();
+    void()
+}
+
+fn reset_relation(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (node, relation) = (node(cx)?, oid(args, 0)?);
+    let kind = match cx.catalog.get(relation).map(|found| &**found) {
+        Some(Descriptor::Table(_)) => RelationKind::Table,
+        Some(Descriptor::Index(_)) => RelationKind::Index,
+        _ => return void(),
+    };
+    if let Some(usage) = cx.session.relation_usage(relation, kind) {
+        node.usage.database(cx.session.database, &node.catalog).reset_relation(&usage);
+    }
+    void()
+}

@@ -1,0 +1,302 @@
+//! Statements without their constants, as `pg_stat_statements` groups and shows them.
+//!
+//! Queries and changes of rows are the same statement if their tokens are, whatever constants and parameters stand among them.
+//! Other statements are the same if their texts are. Neither the text nor the number tells anything of a secret.
+
+use crate::lexer::{end_of, first_tokens, offset_of};
+use crate::secrets::{may_hold_secret, shown_text};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+use std::fmt::Write;
+use std::hash::{DefaultHasher, Hasher};
+use std::ops::Range;
+
+/// Tokens that tell statements apart. What is longer is mostly a list of values.
+const MOST_TOKENS: usize = 16_384;
+/// Bytes of a text that are kept.
+const MOST_BYTES: usize = 4096;
+
+const WITH_CONSTANTS: &[&str] =
+    &["call", "delete", "insert", "merge", "select", "table", "update", "values", "with"];
+/// Behind these words a minus belongs to the number.
+const BEFORE_VALUES: &[&str] = &[
+    "and",
+    "between",
+    "case",
+    "else",
+    "having",
+    "limit",
+    "not",
+    "offset",
+    "on",
+    "or",
+    "returning",
+    "select",
+    "then",
+    "when",
+    "where",
+];
+/// Words that end the list of ORDER BY or GROUP BY.
+const BEHIND_LISTS: &[&str] = &["except", "having", "intersect", "limit", "offset", "returning", "union"];
+/// Types with numbers in parentheses.
+const WITH_MODIFIERS: &[&str] = &[
+    "bit",
+    "bpchar",
+    "char",
+    "character",
+    "decimal",
+    "float",
+    "interval",
+    "numeric",
+    "time",
+    "timestamp",
+    "timestamptz",
+    "timetz",
+    "varbit",
+    "varchar",
+    "varying",
+    "vector",
+];
+
+/// Whose the `$n` of a text are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Parameters {
+    #[default]
+    OfClient,
+    /// They stand for literals: the text is a `fingerprint`.
+    OfLiterals,
+}
+
+/// One statement, read.
+pub struct Normal<'t> {
+    text: &'t str,
+    /// `None`: its constants stay.
+    pieces: Option<Vec<Piece>>,
+}
+
+struct Piece {
+    kind: Kind,
+    at: Range<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Constant,
+    Parameter,
+    /// The case of its letters does not matter.
+    Word,
+    Other,
+}
+
+impl<'t> Normal<'t> {
+    pub fn of(text: &'t str, parameters: Parameters) -> Normal<'t> {
+        let text = text.trim();
+        let has_constants = |first: &[TokenWithSpan]| {
+            first.first().is_some_and(|it| it.token == Token::LParen || is_one_of(&it.token, WITH_CONSTANTS))
+        };
+        let tokens = first_tokens(text, 1).ok().filter(|first| has_constants(first));
+        let tokens = tokens.and_then(|_| first_tokens(text, MOST_TOKENS).ok());
+        Normal { text, pieces: tokens.map(|tokens| pieces(&tokens, parameters)) }
+    }
+
+    /// Whether it is neither a query nor a change of rows.
+    pub fn is_utility(&self) -> bool {
+        let is_call = |pieces: &[Piece]| {
+            pieces.first().is_some_and(|first| self.text[first.at.clone()].eq_ignore_ascii_case("call"))
+        };
+        self.pieces.as_deref().is_none_or(is_call)
+    }
+
+    /// What statements of one kind have in common; `tables` are those that its names mean.
+    pub fn id(&self, tables: impl Iterator<Item = u32>) -> i64 {
+        let mut hasher = DefaultHasher::new();
+        match &self.pieces {
+            None => hasher.write(shown_text(self.text).as_bytes()),
+            Some(pieces) => hasher.write(&self.skeleton(pieces)),
+        }
+        tables.for_each(|table| hasher.write_u32(table));
+        hasher.finish().cast_signed()
+    }
+
+    fn skeleton(&self, pieces: &[Piece]) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(pieces.len() * 8);
+        for piece in pieces {
+            let written = self.text[piece.at.clone()].bytes();
+            match piece.kind {
+                Kind::Constant | Kind::Parameter => bytes.push(b'$'),
+                Kind::Word => bytes.extend(written.map(|byte| byte.to_ascii_lowercase())),
+                Kind::Other => bytes.extend(written),
+            }
+            bytes.push(0);
+        }
+        bytes
+    }
+
+    /// The text with `$n` for its constants, cut if it is long.
+    pub fn text(&self) -> String {
+        let text = match &self.pieces {
+            None => shown_text(self.text),
+            Some(pieces) => self.numbered(pieces).into(),
+        };
+        text[..text.floor_char_boundary(MOST_BYTES)].to_owned()
+    }
+
+    fn numbered(&self, pieces: &[Piece]) -> String {
+        let parameters = pieces.iter().filter(|piece| piece.kind == Kind::Parameter);
+        let numbers = parameters.filter_map(|piece| self.text[piece.at.clone()][1..].parse::<u32>().ok());
+        let mut number = u64::from(numbers.max().unwrap_or(0));
+        let keeps_comments = !may_hold_secret(self.text);
+        let (mut out, mut end) = (String::new(), 0);
+        for piece in pieces {
+            match self.text.get(end..piece.at.start).unwrap_or_default() {
+                between if keeps_comments || between.trim().is_empty() => out.push_str(between),
+                _ => out.push(' '),
+            }
+            if piece.kind == Kind::Constant {
+                number += 1;
+                let _ = write!(out, "${number}");
+            } else {
+                out.push_str(&self.text[piece.at.clone()]);
+            }
+            end = piece.at.end;
+        }
+        out
+    }
+}
+
+fn is_one_of(token: &Token, words: &[&str]) -> bool {
+    matches!(token, Token::Word(word) if word.quote_style.is_none() && words.contains(&word.value.as_str()))
+}
+
+fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<Piece> {
+    let mut pieces: Vec<Piece> = Vec::with_capacity(tokens.len());
+    let mut place = Place::default();
+    for (at, own) in tokens.iter().enumerate() {
+        let back = |steps: usize| at.checked_sub(steps).map_or(&Token::EOF, |at| &tokens[at].token);
+        let next = tokens.get(at + 1).map_or(&Token::EOF, |next| &next.token);
+        let kind = match &own.token {
+            Token::Number(..) if place.is_no_value(back(1), next) => Kind::Other,
+            Token::Placeholder(_) if parameters == Parameters::OfClient => Kind::Parameter,
+            Token::Number(..)
+            | Token::Placeholder(_)
+            | Token::SingleQuotedString(_)
+            | Token::SingleQuotedByteStringLiteral(_)
+            | Token::HexStringLiteral(_)
+            | Token::NationalStringLiteral(_) => Kind::Constant,
+            word if is_one_of(word, &["null", "true", "false"]) => {
+                let behind_is = is_one_of(back(1), &["is", "as"])
+                    || is_one_of(back(2), &["is"]) && is_one_of(back(1), &["not"]);
+                if behind_is { Kind::Word } else { Kind::Constant }
+            }
+            Token::Word(word) if word.quote_style.is_none() => Kind::Word,
+            _ => Kind::Other,
+        };
+        let Some((mut start, end)) = offset_of(own.span).zip(end_of(own.span)) else { continue };
+        let is_signed = kind == Kind::Constant && *back(1) == Token::Minus && !ends_value(back(2));
+        if is_signed && let Some(minus) = pieces.pop() {
+            start = minus.at.start;
+        }
+        pieces.push(Piece { kind, at: start..end });
+        place.pass(&own.token, back(1));
+    }
+    pieces
+}
+
+/// Whether a minus behind the token subtracts.
+fn ends_value(token: &Token) -> bool {
+    match token {
+        Token::Word(_) => !is_one_of(token, BEFORE_VALUES),
+        Token::Number(..) | Token::Placeholder(_) | Token::SingleQuotedString(_) => true,
+        Token::RParen | Token::RBracket => true,
+        _ => false,
+    }
+}
+
+/// Where a token stands.
+#[derive(Default)]
+struct Place {
+    /// Open parentheses and brackets.
+    depth: usize,
+    /// The depths of the lists behind BY.
+    lists: Vec<usize>,
+    in_modifier: bool,
+}
+
+impl Place {
+    /// Whether a number is part of a type, or the position of a column.
+    fn is_no_value(&self, before: &Token, next: &Token) -> bool {
+        let begins_item = *before == Token::Comma || is_one_of(before, &["by"]);
+        let ends_item = matches!(next, Token::Comma | Token::RParen | Token::Word(_) | Token::EOF);
+        self.in_modifier || (self.lists.last() == Some(&self.depth) && begins_item && ends_item)
+    }
+
+    fn pass(&mut self, token: &Token, before: &Token) {
+        let in_list = self.lists.last() == Some(&self.depth);
+        match token {
+            Token::LParen | Token::LBracket => {
+                self.depth += 1;
+                self.in_modifier = *token == Token::LParen && is_one_of(before, WITH_MODIFIERS);
+            }
+            Token::RParen | Token::RBracket => {
+                self.depth = self.depth.saturating_sub(1);
+                self.in_modifier = false;
+                self.lists.retain(|list| *list <= self.depth);
+            }
+            word if !in_list && is_one_of(word, &["by"]) => self.lists.push(self.depth),
+            word if in_list && is_one_of(word, BEHIND_LISTS) => drop(self.lists.pop()),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fingerprint::fingerprint;
+
+    fn id(text: &str) -> i64 {
+        Normal::of(text, Parameters::OfClient).id([].into_iter())
+    }
+
+    #[test]
+    fn constants_become_parameters() {
+        for (text, shown) in [
+            ("SELECT a - 1, -2, b + -3.5 FROM t", "SELECT a - $1, $2, b + $3 FROM t"),
+            ("select $2, 'a', E'\\n', $q$b$q$, x'1f', U&'a', $1", "select $2, $3, $4, $5, $6, $7, $1"),
+            ("select null, not true where a is not null", "select $1, not $2 where a is not null"),
+            (
+                "select 1::numeric(9, 2) order by 1, a + 2 limit 3",
+                "select $1::numeric(9, 2) order by 1, a + $2 limit $3",
+            ),
+            ("select /* a */ date '2020-01-01'", "select /* a */ date $1"),
+            ("update u set password = /* was y */ 'x'", "update u set password = $1"),
+            ("alter role a password 'x'", "alter role a password '***'"),
+            ("set work_mem = '1MB'", "set work_mem = '1MB'"),
+        ] {
+            assert_eq!(Normal::of(text, Parameters::OfClient).text(), shown);
+        }
+    }
+
+    #[test]
+    fn the_number_tells_statements_apart_and_no_constants() {
+        assert_eq!(id("select a from t where b = -1"), id("SELECT  a /* c */ FROM t WHERE b = 'x'"));
+        assert_eq!(id("alter role a password 'x'"), id("alter role a password 'y'"));
+        assert_ne!(id("select a, b from t order by 1"), id("select a, b from t order by 2"));
+        assert_ne!(id("select \"A\" from t"), id("select \"a\" from t"));
+    }
+
+    #[test]
+    fn a_fingerprint_is_the_statement_that_it_was_made_of() {
+        let text = "update t set a = a + -5, b = null where c = 'x'";
+        let print = fingerprint(text).unwrap().text;
+        let normal = Normal::of(&print, Parameters::OfLiterals);
+        assert_eq!(normal.text(), "update t set a = a + $1, b = $2 where c = $3");
+        assert_eq!(normal.id([].into_iter()), id(text));
+    }
+
+    #[test]
+    fn long_texts_are_cut() {
+        let text = format!("select {}'secret'", "\"ä\", ".repeat(MOST_TOKENS));
+        let shown = Normal::of(&text, Parameters::OfClient).text();
+        assert!((MOST_BYTES - 1..=MOST_BYTES).contains(&shown.len()));
+    }
+}

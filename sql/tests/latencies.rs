@@ -1,0 +1,21 @@
+//! The histogram of the times that statements take.
+
+use crate::support::{self, Client};
+use std::time::Duration;
+use storage::vfs::SimVfs;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_statement_is_in_it_once_and_a_slow_one_among_the_slow() {
+    let node = support::start(SimVfs::new(1)).await;
+    let mut client = Client::new(&node, &support::sessions(), "postgres");
+    client.rows("set pg_stat_statements.track = 'none'; create table t (id int primary key)").await;
+    client.rows("insert into t values (1)").await;
+    assert_eq!(client.error("insert into t values (1)").await, "23505");
+    client.rows("select pg_sleep(0.06)").await;
+
+    let read = node.usage.latencies.read();
+    assert_eq!(read.count, 5);
+    let fast = read.buckets.iter().filter(|(bound, _)| *bound < Duration::from_millis(60));
+    assert!(fast.map(|(_, count)| count).sum::<u64>() < 5, "{read:?}");
+    assert!(read.sum >= Duration::from_millis(60), "{read:?}");
+}
