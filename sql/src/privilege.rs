@@ -16,6 +16,6 @@ pub(crate) mod need;
 pub mod object;
 pub(crate) mod tell;
 
-pub(crate) use builtin::builtin_acl;
+pub(crate) use builtin::{builtin_acl, extension_acl};
 pub use object::{Object, Rights};
 pub(crate) use tell::is_subject;

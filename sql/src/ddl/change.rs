@@ -6,6 +6,7 @@ use crate::catalog::store::{descriptor_key, encode, name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::privilege::default;
+use crate::privilege::extension_acl;
 use crate::privilege::member::has_rights_of;
 use crate::registry::extension::{self, Known};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
@@ -16,7 +17,8 @@ use txn::{Key, LatestSource, LockMode, LockObject, TableMode, WaitPolicy};
 /// Adds a new object with the privileges that its owner's objects begin with; 42P07 and its like when
 /// the name is taken.
 pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor) -> Result<()> {
-    let acl = default::for_new(cx.txn.catalog().snapshot(), &descriptor);
+    let acl =
+        extension_acl(&descriptor).or_else(|| default::for_new(cx.txn.catalog().snapshot(), &descriptor));
     if let Some(own) = descriptor.acl_mut() {
         *own = acl;
     }

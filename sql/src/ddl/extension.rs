@@ -2,16 +2,14 @@
 
 use super::names::{fold, new_schema, parts, schema_named, target};
 use super::{change, function, view};
-use crate::catalog::{
-    AclItem, CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor,
-};
+use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::parse::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
 use crate::parse::{self, Body, Definition};
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
-use crate::words::{ObjectKind, Privileges};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use std::sync::Arc;
@@ -80,7 +78,6 @@ async fn run_script(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecCon
     Ok(())
 }
 
-/// One that has its owner's rights may be called only by those to whom it is granted.
 async fn add_function(
     create: &CreateFunction,
     extension: Oid,
@@ -93,15 +90,10 @@ async fn add_function(
     function.owner = Oid::BOOTSTRAP_ROLE;
     function.oid = cx.node.next_oid().await?;
     refuse_taken(&function, cx)?;
-    change::create(cx, Descriptor::Function(function.clone())).await?;
-    if function.for_owner {
-        function.acl = Some(vec![granted(Oid::BOOTSTRAP_ROLE, Privileges::EXECUTE)]);
-        change::replace(cx, Descriptor::Function(function)).await?;
-    }
-    Ok(())
+    change::create(cx, Descriptor::Function(function)).await
 }
 
-/// Everybody may read it. The names in its query are the extension's.
+/// The names in its query are the extension's.
 async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let inside = Arc::new(SessionInfo { search_path: [schema].into(), ..SessionInfo::clone(cx.info) });
     let (query, stored) = view::bound(&cx.with_info(&inside), &create.query)?;
@@ -116,13 +108,7 @@ async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut Exe
         extension: Some(extension),
         ..Default::default()
     };
-    change::create(cx, Descriptor::View(view.clone())).await?;
-    let acl = vec![granted(view.owner, ObjectKind::Table.all()), granted(Oid::NONE, Privileges::SELECT)];
-    change::replace(cx, Descriptor::View(ViewDescriptor { acl: Some(acl), ..view })).await
-}
-
-fn granted(grantee: Oid, privileges: Privileges) -> AclItem {
-    AclItem { grantee, grantor: Oid::BOOTSTRAP_ROLE, privileges, ..AclItem::default() }
+    change::create(cx, Descriptor::View(view)).await
 }
 
 /// 42723 when a schema has such a function.

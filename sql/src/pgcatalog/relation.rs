@@ -1,5 +1,6 @@
 //! `pg_class`.
 
+use super::comment::PG_PROC;
 use super::{CatalogCx, column_statistics, partition, privilege};
 use crate::bind::Names;
 use crate::bind::names::{builtin_index, builtin_indexes};
@@ -10,7 +11,7 @@ use crate::catalog::{
     virtual_tables,
 };
 use crate::oid::derived;
-use crate::privilege::builtin_acl;
+use crate::privilege::{builtin_acl, extension_acl};
 use crate::types::Datum;
 use crate::words::ReplicaIdentity;
 use crate::{Oid, Result};
@@ -117,6 +118,11 @@ pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         }
         all.push(row);
     }
+    all.extend(cx.all(|object| {
+        let acl = privilege::acl(&cx.names(), Some(&extension_acl(object)?));
+        let class = if matches!(object, Descriptor::View(_)) { PG_CLASS } else { PG_PROC };
+        Some(vec![oid(object.oid()), oid(class), Datum::Int4(0), letter('e'), acl])
+    }));
     Ok(all)
 }
 

@@ -1,8 +1,8 @@
-//! Who may read the system catalogs.
+//! Who may read the system catalogs, and use what extensions bring.
 
 use crate::Oid;
 use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
-use crate::catalog::{AclItem, VirtualTable};
+use crate::catalog::{AclItem, Descriptor, VirtualTable};
 use crate::words::{ObjectKind, Privileges};
 use std::sync::OnceLock;
 
@@ -38,4 +38,20 @@ pub(crate) fn builtin_acl(table: &VirtualTable) -> &'static [AclItem] {
         [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
     });
     if is_secret(table) { &items[..1] } else { items }
+}
+
+/// The list that a part of an extension begins with, if it has one. Everybody may read a view; a function with its owner's
+/// rights has to be granted.
+pub(crate) fn extension_acl(object: &Descriptor) -> Option<Vec<AclItem>> {
+    let grantor = Oid::BOOTSTRAP_ROLE;
+    let item = |grantee, privileges| AclItem { grantee, grantor, privileges, ..AclItem::default() };
+    match object {
+        Descriptor::View(view) if view.extension.is_some() => {
+            Some(vec![item(grantor, ObjectKind::Table.all()), item(Oid::NONE, Privileges::SELECT)])
+        }
+        Descriptor::Function(function) if function.extension.is_some() && function.for_owner => {
+            Some(vec![item(grantor, Privileges::EXECUTE)])
+        }
+        _ => None,
+    }
 }

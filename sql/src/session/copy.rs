@@ -26,12 +26,14 @@ impl Session {
 
     /// A CopyData of the client.
     pub async fn copy_push(&mut self, copy: &mut CopyIn, data: &[u8]) -> Result<()> {
-        self.with_context(async |cx| copy.push(cx, data).await).await
+        let pushed = self.with_context(async |cx| copy.push(cx, data).await).await;
+        pushed.inspect_err(|error| self.measure_failure(error))
     }
 
     /// CopyDone: the number of rows.
     pub async fn copy_finish(&mut self, copy: CopyIn) -> Result<u64> {
-        let rows = self.with_context(async |cx| copy.finish(cx).await).await?;
+        let rows = self.with_context(async |cx| copy.finish(cx).await).await;
+        let rows = rows.inspect_err(|error| self.measure_failure(error))?;
         self.measure_copy(rows);
         Ok(rows)
     }
@@ -44,7 +46,8 @@ impl Session {
         {
             copy.take_rows_from(shipped);
         }
-        let step = self.with_context(async |cx| copy.next(cx, rows).await).await?;
+        let step = self.with_context(async |cx| copy.next(cx, rows).await).await;
+        let step = step.inspect_err(|error| self.measure_failure(error))?;
         if let CopyStep::Done(rows) = step {
             self.measure_copy(rows);
         }

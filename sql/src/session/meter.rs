@@ -134,7 +134,7 @@ impl Session {
         }
     }
 
-    fn measure_failure(&mut self, error: &SqlError) {
+    pub(super) fn measure_failure(&mut self, error: &SqlError) {
         self.stop_clock();
         self.meter.failed(error);
     }

@@ -84,7 +84,6 @@ impl Tally {
             }
             usage.add(RelationCount::Growth, lasting.growth().cast_unsigned());
             usage.add(RelationCount::ModifiedSinceAnalyze, lasting.rows.iter().sum());
-            usage.add(RelationCount::InsertedSinceVacuum, lasting.rows[RowChange::Insert as usize]);
         }
     }
 }
@@ -93,5 +92,6 @@ impl Drop for OfTable {
     fn drop(&mut self) {
         let counts = [RelationCount::Inserted, RelationCount::Updated, RelationCount::Deleted];
         counts.into_iter().zip(self.made).for_each(|(count, rows)| self.usage.add(count, rows));
+        self.usage.add(RelationCount::InsertedSinceVacuum, self.made[RowChange::Insert as usize]);
     }
 }

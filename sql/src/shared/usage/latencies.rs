@@ -1,4 +1,5 @@
-//! How long statements take, with the commit of those that are a transaction of their own. Those that fail count too.
+//! How long statements take, with the commit of those that are a transaction of their own. Those that fail while they
+//! run count too.
 
 use super::striped::Sums;
 use std::time::Duration;
