@@ -134,7 +134,7 @@ test: ## everything CI runs
 	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers"
 	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
-	@echo "   1 min  Helm chart and compose files: linted, validated, and their nodes started as local processes"
+	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory build
 	@$(MAKE) --no-print-directory test-unit

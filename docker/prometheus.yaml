@@ -2,6 +2,8 @@
 global:
   scrape_interval: 5s
 
+rule_files: [/etc/prometheus/alerts.yaml]
+
 scrape_configs:
   - job_name: phantomdb
     static_configs:

@@ -20,6 +20,7 @@
 //! timestamp oracle (`tso`). Range 2 is the first range of tables. What belongs to a range itself is
 //! replicated under `keys`; its `descriptor` tells its span and replicas. `ranges` finds the range of a key;
 //! ranges of tables split (`driver::split`, at a key that `split` chooses). `env` is the clock, `limits` every bound.
+//! `metrics` and `latency` count what has happened.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
@@ -29,6 +30,7 @@ pub mod env;
 pub mod error;
 pub mod handler;
 pub mod keys;
+pub mod latency;
 pub mod lease;
 pub mod limits;
 pub mod liveness;

@@ -1,5 +1,6 @@
 //! Counters of the loop, written by one thread and read by anyone.
 
+use crate::latency::Histogram;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// What the loop has done since the node started.
@@ -36,14 +37,13 @@ pub struct NodeMetrics {
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) turns: AtomicU64,
-    pub(crate) fsyncs: AtomicU64,
+    pub(crate) syncs: Histogram,
     pub(crate) entries: AtomicU64,
     pub(crate) batches: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) refused: AtomicU64,
     pub(crate) checkpoints: AtomicU64,
     pub(crate) turn_nanos: AtomicU64,
-    pub(crate) sync_nanos: AtomicU64,
     pub(crate) apply_nanos: AtomicU64,
     pub(crate) elections: AtomicU64,
     pub(crate) leases: AtomicU64,
@@ -58,16 +58,17 @@ impl Counters {
 
     pub(crate) fn read(&self, queued_bytes: u64) -> NodeMetrics {
         let get = |c: &AtomicU64| c.load(Relaxed);
+        let syncs = self.syncs.read();
         NodeMetrics {
             turns: get(&self.turns),
-            fsyncs: get(&self.fsyncs),
+            fsyncs: syncs.counts.iter().sum(),
             entries: get(&self.entries),
             batches: get(&self.batches),
             bytes: get(&self.bytes),
             refused: get(&self.refused),
             checkpoints: get(&self.checkpoints),
             turn_nanos: get(&self.turn_nanos),
-            sync_nanos: get(&self.sync_nanos),
+            sync_nanos: u64::try_from(syncs.sum.as_nanos()).unwrap_or(u64::MAX),
             apply_nanos: get(&self.apply_nanos),
             queued_bytes,
             elections: get(&self.elections),

@@ -25,6 +25,7 @@ use storage::log::RaftLog;
 use tokio::sync::{oneshot, watch};
 
 use crate::driver::{Driver, Event, Followers, Network, Parts, Shared};
+use crate::latency::Latencies;
 use crate::snapshot::Marks;
 use crate::transport::{Frame, Full};
 use crate::{
@@ -175,6 +176,11 @@ impl Node {
 
     pub fn metrics(&self) -> NodeMetrics {
         self.shared.counters.read(self.mailbox.queued_bytes())
+    }
+
+    /// How long the syncs of the log took.
+    pub fn sync_latencies(&self) -> Latencies {
+        self.shared.counters.syncs.read()
     }
 
     pub(crate) fn liveness(&self) -> &Liveness {

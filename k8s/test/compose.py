@@ -50,15 +50,3 @@ def scraped() -> set[str]:
     """Prometheus' targets, as HOST:PORT."""
     (job,) = yaml.safe_load((DOCKER / "prometheus.yaml").read_text())["scrape_configs"]
     return {target for group in job["static_configs"] for target in group["targets"]}
-
-
-def dashboard_metrics() -> set[str]:
-    panels = json.loads((DOCKER / "grafana/dashboard.json").read_text())["panels"]
-    (source,) = yaml.safe_load((DOCKER / "grafana/datasource.yaml").read_text())["datasources"]
-    names: set[str] = set()
-    for panel in panels:
-        check(panel["datasource"]["uid"] == source["uid"], f"panel {panel['title']} has an unknown data source")
-        used = {name for target in panel["targets"] for name in re.findall(r"phantomdb_\w+", target["expr"])}
-        check(used, f"panel {panel['title']} shows no metric of the server")
-        names |= used
-    return names

@@ -1,9 +1,9 @@
-"""Tests the Helm chart and the compose files without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
+"""Tests the Helm chart, the compose files and monitoring/ without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
+monitoring.py asks promtool.
 """
 
-import re
 import secrets
 import sys
 import tempfile
@@ -13,6 +13,7 @@ from pathlib import Path
 
 import chart
 import compose
+import monitoring
 from cluster import Cluster, metrics
 from local import Failure, check, deployed, run
 
@@ -129,12 +130,16 @@ def compose_cluster(binary: str) -> None:
         cluster.refuses_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()
-        served = {name for node in nodes for name in re.findall(r"^\w+", metrics(node), re.MULTILINE)}
-        missing = compose.dashboard_metrics() - served
-        check(not missing, f"the dashboard shows metrics that no node has: {sorted(missing)}")
+        for node in nodes:
+            monitoring.check_page(metrics(node))
 
 
-TESTS = [chart_values, chart_defaults, chart_custom, chart_one_node, compose_one_node, compose_cluster]
+def monitoring_files(_binary: str) -> None:
+    monitoring.check_rules()
+    monitoring.check_dashboard()
+
+
+TESTS = [chart_values, chart_defaults, chart_custom, chart_one_node, compose_one_node, compose_cluster, monitoring_files]
 
 
 def main(binary: str, *chosen: str) -> int:

@@ -44,15 +44,12 @@ async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) 
     }
 }
 
-/// The form in which `metrics::page` writes.
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
 async fn metrics(State(status): State<Arc<Status>>) -> Response {
-    let Some(shared) = status.get() else {
+    let Some(shared) = status.get().cloned() else {
         return (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n").into_response();
     };
-    match metrics::page(shared) {
-        Ok(text) => ([(CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
+    match tokio::task::spawn_blocking(move || metrics::page(&shared)).await {
+        Ok(text) => ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }

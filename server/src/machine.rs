@@ -1,7 +1,10 @@
-//! What the machine gives to this process: memory, within the limits of its control groups, and open files.
+//! What the machine gives to this process: memory, within the limits of its control groups, open files, and room on the disk.
 
+use std::ffi::CString;
 use std::fs;
 use std::io;
+use std::mem::MaybeUninit;
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 /// Memory of a machine that does not tell.
@@ -10,12 +13,22 @@ const UNKNOWN_MEMORY: u64 = 4 << 30;
 /// Bytes of memory: the machine's, or less if the process is in a container that has less.
 pub(crate) fn memory() -> u64 {
     let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
-    let all = read("/proc/meminfo").lines().find_map(|line| {
-        let kib = line.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok()?;
-        Some(kib * 1024)
-    });
+    let all = bytes_in(&read("/proc/meminfo"), "MemTotal:");
     let limit = cgroup_memory(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"), Path::new("/"));
     all.into_iter().chain(limit).min().unwrap_or(UNKNOWN_MEMORY)
+}
+
+/// Bytes of memory that the process holds now.
+pub(crate) fn resident_memory() -> Option<u64> {
+    bytes_in(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")
+}
+
+/// From a line like `MemTotal:  8192 kB`.
+fn bytes_in(text: &str, key: &str) -> Option<u64> {
+    let kib = text
+        .lines()
+        .find_map(|line| line.strip_prefix(key)?.split_whitespace().next()?.parse::<u64>().ok())?;
+    Some(kib * 1024)
 }
 
 /// The smallest limit of the process's control group and those around it, of either version (cgroups(7)). `groups` and
@@ -85,6 +98,12 @@ pub(crate) fn file_limit() -> io::Result<usize> {
     Ok(usize::try_from(file_limits()?.rlim_cur).unwrap_or(usize::MAX))
 }
 
+/// How many files the process has open.
+pub(crate) fn open_files() -> io::Result<usize> {
+    // The listing takes one itself.
+    Ok(fs::read_dir("/proc/self/fd")?.count().saturating_sub(1))
+}
+
 fn file_limits() -> io::Result<libc::rlimit> {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the kernel writes one `rlimit`.
@@ -92,6 +111,28 @@ fn file_limits() -> io::Result<libc::rlimit> {
         return Ok(limit);
     }
     Err(io::Error::last_os_error())
+}
+
+/// Bytes of a file system.
+#[derive(Clone, Copy)]
+pub(crate) struct Disk {
+    /// Without what is kept back for root.
+    pub(crate) free: u64,
+    pub(crate) total: u64,
+}
+
+/// The file system that `dir` is on.
+pub(crate) fn disk(dir: &Path) -> io::Result<Disk> {
+    let (path, mut found) =
+        (CString::new(dir.as_os_str().as_bytes())?, MaybeUninit::<libc::statvfs>::uninit());
+    // SAFETY: the kernel reads a string up to its zero, and writes one `statvfs`.
+    if unsafe { libc::statvfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: it has been written.
+    let found = unsafe { found.assume_init() };
+    let bytes = |blocks| found.f_frsize.saturating_mul(blocks);
+    Ok(Disk { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
 }
 
 /// What the process makes from now on is for its owner alone.

@@ -1,35 +1,73 @@
-//! `/metrics`: what every layer counts, in Prometheus' text form.
+//! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules.
+//!
+//! `docs/metrics.md` and the folder `monitoring` are made from this page, by `tests/reference.rs`.
+
+mod backups;
+mod page;
 
 use crate::pgwire::Shared;
-use crate::role::Leading;
-use crate::telemetry;
-use prometheus_client::encoding::text::encode;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
-use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use crate::role::{Leading, Role};
+use crate::{machine, telemetry};
+use cluster::latency::{BOUNDS, Latencies};
+pub(crate) use page::CONTENT_TYPE;
+use page::Page;
+use std::sync::atomic::Ordering::Relaxed;
 
-/// Nanoseconds in a second, for times that Prometheus wants in seconds.
-const NANOS: f64 = 1e9;
-
-/// The page as it is now. What the upper half counts is there on the leader, and begins anew with each lease.
-pub(crate) fn page(shared: &Shared) -> Result<String, fmt::Error> {
-    let (mut page, node) = (Page(Registry::default()), &shared.role.node.cluster);
+/// The page as it is now. What the upper half counts is there on the leader, and begins anew with each lease. Asks the file
+/// system, which may take its time.
+pub(crate) fn page(shared: &Shared) -> String {
+    let (mut page, node) = (Page::default(), &shared.role.node.cluster);
     if let Some(leading) = shared.role.leading() {
+        connections(&mut page, &shared.role, &leading);
         sessions_and_transactions(&mut page, &leading);
         garbage(&mut page, &leading);
         sagas(&mut page, &leading);
+        schedules(&mut page, &leading);
         followers(&mut page, node);
     }
     log_and_engine(&mut page, node);
+    process(&mut page, &shared.role);
     lease(&mut page, shared);
     network(&mut page, shared);
     errors_and_lines(&mut page);
-    let mut text = String::new();
-    encode(&mut text, &page.0)?;
-    Ok(text)
+    page.text()
+}
+
+fn connections(page: &mut Page, role: &Role, leading: &Leading) {
+    page.gauge(
+        "phantomdb_connections",
+        "Clients that have a session, at any node",
+        leading.sessions.clients() as f64,
+    );
+    let help = "The most clients that may have a session: `max_connections`";
+    page.gauge("phantomdb_connections_limit", help, role.config.max_connections as f64);
+}
+
+fn schedules(page: &mut Page, leading: &Leading) {
+    let backups = leading.sql.options.backups.as_ref();
+    let (schedules, running) = backups.map(|it| (it.schedules(), it.progress().len())).unwrap_or_default();
+    backups::write(page, &schedules, running, leading.sql.db.clock());
+}
+
+/// What the system does not tell has no sample.
+fn process(page: &mut Page, role: &Role) {
+    let disk = machine::disk(&role.config.data_dir).ok();
+    let help = "Bytes that can still be written to the file system of the data directory";
+    page.known_gauge("phantomdb_disk_free_bytes", help, disk.map(|disk| disk.free as f64));
+    let help = "Size of the file system of the data directory";
+    page.known_gauge("phantomdb_disk_total_bytes", help, disk.map(|disk| disk.total as f64));
+    let open = machine::open_files().ok().map(|open| open as f64);
+    page.known_gauge("phantomdb_open_files", "File descriptors that the process has open", open);
+    let limit = machine::file_limit().ok().map(|limit| limit as f64);
+    page.known_gauge("phantomdb_open_files_limit", "The most file descriptors that it may have open", limit);
+    let resident = machine::resident_memory().map(|bytes| bytes as f64);
+    let help = "Bytes of memory that the process holds, its program's included";
+    page.known_gauge("phantomdb_memory_resident_bytes", help, resident);
+    page.gauge("phantomdb_memory_budget_bytes", "The option `--memory`", role.node.budget.all as f64);
+}
+
+fn latencies(page: &mut Page, name: &str, help: &str, times: Latencies) {
+    page.histogram(name, help, &BOUNDS, &times.counts, times.sum);
 }
 
 fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
@@ -43,6 +81,8 @@ fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
     page.gauge("phantomdb_txn_locked_rows", "Rows that are locked or waited for", now.locked_keys as f64);
     page.gauge("phantomdb_txn_waiting", "Transactions that wait for a lock", now.waiting_txns as f64);
     page.counter("phantomdb_txn_commits", "Transactions that committed changes", total.commits);
+    let help = "Time of a commit of changes, until it is durable on a majority and visible";
+    latencies(page, "phantomdb_txn_commit_duration_seconds", help, leading.sql.db.commit_latencies());
     let help = "Transactions that committed changes in more than one range";
     page.counter("phantomdb_txn_range_spanning_commits", help, total.range_spanning_commits);
     page.counter("phantomdb_txn_aborts", "Transactions with changes that were rolled back", total.aborts);
@@ -79,6 +119,12 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
     page.counter("phantomdb_log_entries", "Entries appended to the raft log", total.entries);
     page.counter("phantomdb_log_syncs", "Calls of fsync for the raft log", total.fsyncs);
     page.seconds("phantomdb_log_sync_seconds", "Seconds spent in fsync of the raft log", total.sync_nanos);
+    latencies(
+        page,
+        "phantomdb_log_sync_duration_seconds",
+        "Time of an fsync of the raft log",
+        node.sync_latencies(),
+    );
     page.counter(
         "phantomdb_engine_applied_bytes",
         "Bytes of committed entries applied to the storage engine",
@@ -178,15 +224,9 @@ fn followers(page: &mut Page, node: &cluster::Node) {
     );
     let voters = nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).count();
     page.gauge("phantomdb_voters", "Members that vote", voters as f64);
-    let lags = Family::<[(&str, u64); 1], Gauge<u64, AtomicU64>>::default();
-    for (id, lag) in nodes.iter().filter_map(|node| Some((node.id.0, node.lag?))) {
-        lags.get_or_create(&[("node", id)]).set(lag);
-    }
-    page.0.register(
-        "phantomdb_replication_lag_entries",
-        "Entries of the log that the member `node` lacks",
-        lags,
-    );
+    let lags = nodes.iter().filter_map(|node| Some((node.id.0.to_string(), node.lag? as f64)));
+    let help = "Entries of the log that the member `node` lacks";
+    page.gauges("phantomdb_replication_lag_entries", help, "node", lags);
 }
 
 fn network(page: &mut Page, shared: &Shared) {
@@ -219,35 +259,8 @@ fn network(page: &mut Page, shared: &Shared) {
 }
 
 fn errors_and_lines(page: &mut Page) {
-    let errors = Family::<[(&str, &str); 1], Counter>::default();
-    for (sqlstate, count) in telemetry::errors::counts() {
-        errors.get_or_create(&[("sqlstate", sqlstate)]).inc_by(count);
-    }
     let help = "Errors that this node has made for clients, by `sqlstate`; codes that RAISE makes up count as `other`";
-    page.0.register("phantomdb_sql_errors", help, errors);
+    page.counters("phantomdb_sql_errors", help, "sqlstate", telemetry::errors::counts());
     let help = "Lines of the server's log that were dropped because standard error did not take them";
     page.counter("phantomdb_stderr_dropped_lines", help, telemetry::dropped_lines());
-}
-
-struct Page(Registry);
-
-impl Page {
-    fn gauge(&mut self, name: &str, help: &str, value: f64) {
-        let gauge = Gauge::<f64, AtomicU64>::default();
-        gauge.set(value);
-        self.0.register(name, help, gauge);
-    }
-
-    /// The page shows the name with `_total` behind it.
-    fn counter(&mut self, name: &str, help: &str, value: u64) {
-        let counter = Counter::<u64>::default();
-        counter.inc_by(value);
-        self.0.register(name, help, counter);
-    }
-
-    fn seconds(&mut self, name: &str, help: &str, nanos: u64) {
-        let counter = Counter::<f64, AtomicU64>::default();
-        counter.inc_by(nanos as f64 / NANOS);
-        self.0.register(name, help, counter);
-    }
 }

@@ -12,6 +12,7 @@ mod files;
 mod harness;
 mod installed;
 mod log;
+mod metrics;
 mod reload;
 mod secure;
 mod timeouts;

@@ -1,4 +1,9 @@
-//! Reference pages in `docs/` that the server's code makes. `UPDATE_GOLDEN=1` rewrites them.
+//! Reference pages in `docs/` that the server's code makes, and the `alerts` and the `dashboard` in `monitoring/`, which name only
+//! metrics of the `registry`. `UPDATE_GOLDEN=1` rewrites them.
+
+mod alerts;
+mod dashboard;
+mod registry;
 
 use std::fmt::Write;
 use std::path::Path;
@@ -6,7 +11,7 @@ use std::path::Path;
 use clap::{Arg, Command, CommandFactory};
 use server::cli::Cli;
 
-use crate::support;
+use registry::Registry;
 
 const OPTIONS: &str = "\
 # Command line
@@ -20,7 +25,9 @@ A test makes this page from the program's help texts (`server/tests/reference.rs
 const METRICS: &str = "\
 # Metrics
 
-`GET /metrics` on the HTTP port answers in the text format of OpenMetrics, for Prometheus. Counters start at 0 when the server starts.
+`GET /metrics` on the HTTP port answers in Prometheus' text format. Counters start at 0 when the server starts. Metrics of sessions,
+transactions, garbage, sagas, backups and members are on the leader only, and start anew with each lease. Histograms have buckets from
+0.1 ms to 10 s. [monitoring](../monitoring/README.md) has alert rules and a dashboard.
 
 A test makes this page from the server's answer (`server/tests/reference.rs`).
 
@@ -70,7 +77,7 @@ fn options_are_up_to_date() {
             let _ = writeln!(page, "| {} | {} |", usage(option), meaning(option).0);
         }
     }
-    check("options.md", &page);
+    check("docs/options.md", &page);
 }
 
 /// `--name VALUE`.
@@ -94,32 +101,23 @@ fn meaning(option: &Arg) -> (String, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_are_up_to_date() {
-    let dir = tempfile::tempdir().unwrap();
-    let server = support::start(support::options(dir.path())).await;
-    let answer = support::metrics(&server).await;
-    server.shutdown().await.unwrap();
+    let registry = Registry::of_a_server().await;
     let mut page = METRICS.to_owned();
-    let mut described = ("", "");
-    for line in answer.lines() {
-        if let Some(help) = line.strip_prefix("# HELP ") {
-            described = help.split_once(' ').unwrap();
-        } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|line| line.split_once(' '))
-        {
-            let total = if kind == "counter" { "_total" } else { "" };
-            assert_eq!(described.0, name);
-            let _ = writeln!(page, "| `{name}{total}` | {kind} | {} |", described.1.trim_end_matches('.'));
-        }
+    for metric in registry.all() {
+        let _ = writeln!(page, "| `{}` | {} | {} |", metric.name, metric.kind, metric.help);
     }
-    check("metrics.md", &page);
+    check("docs/metrics.md", &page);
+    check("monitoring/alerts.yaml", &alerts::file(&registry));
+    check("monitoring/dashboard.json", &dashboard::file(&registry));
 }
 
-/// Compares a page with the one in `docs/`.
+/// Compares a page with the one in the repository.
 fn check(name: &str, page: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, page).expect("the page can be written");
         return;
     }
     let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == page, "docs/{name} is out of date: run this test with UPDATE_GOLDEN=1");
+    assert!(written == page, "{name} is out of date: run this test with UPDATE_GOLDEN=1");
 }

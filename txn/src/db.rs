@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
+use cluster::latency::Latencies;
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
@@ -121,6 +122,11 @@ impl TxnDb {
 
     pub fn metrics(&self) -> TxnMetrics {
         self.participant.metrics.read()
+    }
+
+    /// How long the commits took that `metrics` counts.
+    pub fn commit_latencies(&self) -> Latencies {
+        self.participant.metrics.commit_times.read()
     }
 
     /// Bytes of the row cache and of open transactions. It asks every part of the cache in turn.

@@ -1,12 +1,17 @@
 //! Counters of this crate; a page of metrics reads them, nothing here decides by them.
 
+use cluster::latency::Histogram;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {
         /// Live counters.
         #[derive(Default)]
-        pub(crate) struct Metrics { $(pub(crate) $name: Counter),* }
+        pub(crate) struct Metrics {
+            /// Of the transactions that committed writes.
+            pub(crate) commit_times: Histogram,
+            $(pub(crate) $name: Counter),*
+        }
 
         /// Counters since the start of the process.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -16,6 +16,7 @@ use crate::reserved::Footprint;
 use locks::HeldLock;
 
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -355,11 +356,16 @@ impl Transaction {
 
     pub(crate) async fn commit_here(&mut self) -> Result<Commit> {
         let had_writes = self.has_writes();
+        let begin = had_writes.then(Instant::now);
         let outcome = commit::commit(self).await;
         let metrics = &self.db.participant.metrics;
         match &outcome {
-            Ok(_) if had_writes => metrics.commits.add(1),
-            Ok(_) => {}
+            Ok(_) => {
+                if let Some(begin) = begin {
+                    metrics.commits.add(1);
+                    metrics.commit_times.record(begin.elapsed());
+                }
+            }
             Err(Error::DuplicateKey { .. }) => metrics.duplicates.add(1),
             Err(Error::WriteConflict { .. } | Error::ReadConflict { .. }) => {
                 metrics.conflicts.add(1);

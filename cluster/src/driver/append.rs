@@ -9,7 +9,6 @@ use storage::log::{HardState as LogHardState, LogBatch, LogEntry};
 
 use super::{Driver, PlantedBug, Step};
 use crate::group::{Collected, Lead, from_raft};
-use crate::lease::nanos;
 use crate::limits::LOG_FULL_PAUSE;
 use crate::metrics::Counters;
 use crate::transport::Frame;
@@ -130,8 +129,7 @@ impl<W> Driver<W> {
     pub(super) fn sync(&mut self) -> Result<()> {
         let begin = self.env.mono();
         self.on_disk(|log| log.sync())?;
-        Counters::add(&self.shared.counters.fsyncs, 1);
-        Counters::add(&self.shared.counters.sync_nanos, nanos(self.env.mono().saturating_sub(begin)));
+        self.shared.counters.syncs.record(self.env.mono().saturating_sub(begin));
         let Some(mut task) = self.work.unsynced.take() else { return Ok(()) };
         self.send(&mut task.late);
         task.collected.into_iter().for_each(|range| self.with_group(range, |group| group.persisted()));

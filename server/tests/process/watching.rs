@@ -16,15 +16,6 @@ async fn a_session_has_its_name_at_once() {
     server.stop();
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn metrics_say_what_they_are() {
-    let (server, _dir) = Server::insecure();
-    let page = server.page("/metrics").to_lowercase();
-    assert!(page.contains("content-type: application/openmetrics-text; version=1.0.0"), "{page}");
-    assert!(page.ends_with("# eof\n"));
-    server.stop();
-}
-
 /// Each is compared with those before it: not with all of them.
 #[tokio::test(flavor = "multi_thread")]
 async fn many_notifications_take_their_time_once() {

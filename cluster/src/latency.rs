@@ -1,0 +1,65 @@
+//! How long something took, counted in buckets: written by any thread, without a lock.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+/// The longest time of each bucket: from a disk with a cache to one that hangs.
+pub const BOUNDS: [Duration; 16] = [
+    Duration::from_micros(100),
+    Duration::from_micros(250),
+    Duration::from_micros(500),
+    Duration::from_millis(1),
+    Duration::from_micros(2_500),
+    Duration::from_millis(5),
+    Duration::from_millis(10),
+    Duration::from_millis(25),
+    Duration::from_millis(50),
+    Duration::from_millis(100),
+    Duration::from_millis(250),
+    Duration::from_millis(500),
+    Duration::from_secs(1),
+    Duration::from_millis(2_500),
+    Duration::from_secs(5),
+    Duration::from_secs(10),
+];
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Histogram {
+    counts: [AtomicU64; BOUNDS.len() + 1],
+    nanos: AtomicU64,
+}
+
+/// What a [`Histogram`] has counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Latencies {
+    /// Each time is in the first bucket whose bound it does not exceed; the last one has no bound.
+    pub counts: [u64; BOUNDS.len() + 1],
+    pub sum: Duration,
+}
+
+impl Histogram {
+    pub fn record(&self, time: Duration) {
+        self.counts[BOUNDS.partition_point(|bound| *bound < time)].fetch_add(1, Relaxed);
+        self.nanos.fetch_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX), Relaxed);
+    }
+
+    pub fn read(&self) -> Latencies {
+        let counts = self.counts.each_ref().map(|count| count.load(Relaxed));
+        Latencies { counts, sum: Duration::from_nanos(self.nanos.load(Relaxed)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bound_belongs_to_its_bucket() {
+        let histogram = Histogram::default();
+        [0, 100, 101, 10_000_001].into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
+        let Latencies { counts, sum } = histogram.read();
+        assert_eq!((counts[0], counts[1], counts[BOUNDS.len()]), (2, 1, 1));
+        assert_eq!(sum, Duration::from_micros(10_000_202));
+    }
+}

@@ -1,0 +1,72 @@
+# Cases of alerts.yaml, for `promtool test rules`. Each asks for all alerts that fire, so one too many fails too.
+rule_files: [alerts.yaml]
+evaluation_interval: 1m
+
+tests:
+  - name: a node of ours is down, and another program
+    interval: 1m
+    input_series:
+      - {series: 'up{job="shop",instance="a"}', values: 1x4 0x10}
+      - {series: 'phantomdb_node_id{job="shop",instance="a"}', values: 1x4 stale}
+      - {series: 'up{job="web",instance="w"}', values: 0x15}
+    promql_expr_test:
+      - {expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: *firing, eval_time: 14m, exp_samples: [{labels: '{alertname="PhantomDBNodeDown",job="shop"}', value: 1}]}
+
+  - name: one cluster has a failover, the other no leader
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_leader{job="shop",instance="a"}', values: 1 1 0 0 0 0}
+      - {series: 'phantomdb_leader{job="shop",instance="b"}', values: 0 0 0 1 1 1}
+      - {series: 'phantomdb_lease_term{job="shop",instance="b"}', values: 1 1 0 2 2 2}
+      - {series: 'phantomdb_leader{job="bank",instance="c"}', values: 1 1 0 0 0 0}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="PhantomDBNoLeader",job="bank"}', value: 1}]}
+
+  - name: a disk runs low
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_disk_free_bytes{job="shop",instance="a"}', values: 50x9 5x10}
+      - {series: 'phantomdb_disk_total_bytes{job="shop",instance="a"}', values: 100x20}
+    alert_rule_test:
+      - {alertname: PhantomDBDiskAlmostFull, eval_time: 12m, exp_alerts: []}
+      - alertname: PhantomDBDiskAlmostFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: a}
+            exp_annotations:
+              summary: a has 5% of its disk left.
+              action: Enlarge the volume or drop tables, and end old transactions. On a full disk writes fail with 53100.
+
+  - name: a tenth of the syncs of one node are slow
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="0.1"}', values: 0+90x20}
+      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="0.25"}', values: 0+100x20}
+      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="a",le="+Inf"}', values: 0+100x20}
+      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="b",le="0.1"}', values: 0+100x20}
+      - {series: 'phantomdb_log_sync_duration_seconds_bucket{job="shop",instance="b",le="+Inf"}', values: 0+100x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="PhantomDBSlowDisk",job="shop"}', value: 1}]}
+
+  - name: an hourly schedule has stopped, a daily one has not
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_backup_age_seconds{job="shop",schedule="hourly"}', values: 0+60x150}
+      - {series: 'phantomdb_backup_interval_seconds{job="shop",schedule="hourly"}', values: 3600x150}
+      - {series: 'phantomdb_backup_age_seconds{job="shop",schedule="daily"}', values: 0+60x150}
+      - {series: 'phantomdb_backup_interval_seconds{job="shop",schedule="daily"}', values: 86400x150}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 2h, exp_samples: []}
+      - {expr: *firing, eval_time: 2h25m, exp_samples: [{labels: '{alertname="PhantomDBBackupOverdue",job="shop"}', value: 1}]}
+
+  - name: the first error of a code is seen, once
+    interval: 1m
+    input_series:
+      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="XX000"}', values: 0x40}
+      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="23505"}', values: 0+5x40}
+      - {series: 'phantomdb_sql_errors_total{job="shop",sqlstate="XX001"}', values: _x15 1x25}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - {expr: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="PhantomDBInternalErrors",job="shop"}', value: 1}]}
+      - {expr: *firing, eval_time: 35m, exp_samples: []}
