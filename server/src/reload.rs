@@ -1,7 +1,8 @@
 //! The configuration while the server runs: SIGHUP and `pg_reload_conf()` read it again.
 //!
 //! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and the files that they name take effect for what comes after;
-//! everything else needs a new start. A configuration with a fault changes nothing.
+//! everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has stored is in
+//! no file, and takes effect all the same.
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::pgwire::Welcome;
@@ -12,6 +13,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 impl Server {
+    /// `pg_reload_conf()` has done this when it returns.
+    pub(crate) fn reload_stored(&self) {
+        self.shared.role.leading().inspect(|leading| leading.sql.system.reload());
+    }
+
     /// What is wrong stands in the log: nobody waits for an answer.
     pub(crate) fn reload(&mut self, options: Options) {
         tracing::info!("reading the configuration again");
@@ -52,12 +58,7 @@ pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
         Authentication::Trust => None,
         Authentication::Password => Some(tls::of(config).map_err(ConfigError)?),
     };
-    Ok(Welcome {
-        tls,
-        rules: rules(config)?,
-        authentication_timeout: config.authentication_timeout,
-        defaults: config.defaults.clone(),
-    })
+    Ok(Welcome { tls, rules: rules(config)?, authentication_timeout: config.authentication_timeout })
 }
 
 pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {
@@ -79,7 +80,11 @@ pub(crate) fn shown(config: &Config) -> Configured {
         let client_ca = config.tls_client_ca.clone();
         Arc::new(move || access::rows(&file, client_ca.as_deref()))
     };
-    Configured { settings, read_rules: config.hba_file.clone().map(reader) }
+    Configured {
+        settings,
+        defaults: config.defaults.clone(),
+        read_rules: config.hba_file.clone().map(reader),
+    }
 }
 
 fn shown_path(path: Option<&Path>) -> String {

@@ -102,7 +102,7 @@ impl Role {
 
     pub(crate) fn configure(&self, configured: Configured) {
         self.configured.write().clone_from(&configured);
-        self.leading().inspect(|leading| leading.sessions.configure(configured));
+        self.leading().inspect(|leading| leading.configure(&configured));
     }
 
     /// Makes `run` return, when the sessions of this node have ended or moved.
@@ -200,7 +200,7 @@ impl Role {
     async fn serve(&self, leading: &Arc<Leading>, leader: &Leader) {
         while !leader.lease().is_over() {
             leading.stay();
-            self.serving.send_replace(Serving::Here(leading.clone()));
+            self.open(leading);
             self.wait_for_reason_to_go(leading, leader).await;
             if !leader.lease().is_over() && has_successor(leader) {
                 self.serving.send_replace(Serving::Soon);
@@ -211,6 +211,13 @@ impl Role {
                 return;
             }
         }
+    }
+
+    /// Lets clients in. A reload comes before this, or finds the node leading.
+    fn open(&self, leading: &Arc<Leading>) {
+        let configured = self.configured.read();
+        leading.configure(&configured);
+        self.serving.send_replace(Serving::Here(leading.clone()));
     }
 
     async fn wait_for_reason_to_go(&self, leading: &Leading, leader: &Leader) {

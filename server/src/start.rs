@@ -74,7 +74,6 @@ impl Server {
         let shared = Arc::new(Shared {
             welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config)),
-            mock_secret: rand::random(),
             pauses: Pauses::default(),
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
@@ -301,7 +300,7 @@ async fn run_with(
         notify(&[NotifyState::Ready, NotifyState::Status(&format!("SQL at {}", server.sql_addr))]);
         loop {
             tokio::select! {
-                _ = hangup.recv() => {}
+                _ = hangup.recv() => server.reload_stored(),
                 () = role.reload.notified() => {}
                 failure = server.failure() => return Err(failure),
             }

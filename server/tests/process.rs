@@ -3,6 +3,7 @@
 //! `PHANTOM_BIN` names another binary, to see these tests fail with it.
 
 mod access;
+mod alter_system;
 mod backups;
 mod busy;
 mod cancel;

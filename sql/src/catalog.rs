@@ -29,8 +29,8 @@ pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };
 pub use descriptor::*;
-pub(crate) use feature::PREPARED_SERIALIZABLE;
 pub use feature::{FEATURES, Feature, Requirements};
+pub(crate) use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
 pub(crate) use kept_text::{functions_kept, kept_function};
 pub use keys::key_kind;
 pub(crate) use keys::{has_key, has_nested_key, storage_of};

@@ -22,7 +22,7 @@ pub use behalf::Behalf;
 use crate::catalog::CatalogSnapshot;
 use crate::kernels::random::Random;
 use crate::privilege::object::require_schema;
-use crate::settings::{ReadFrom, Tracking, split_identifiers};
+use crate::settings::{Origins, ReadFrom, Tracking, split_identifiers};
 use crate::shared::activity::Activity;
 use crate::shared::{NodeView, Sessions};
 use crate::types::format::OutputFormat;
@@ -84,6 +84,7 @@ pub struct SessionInfo {
     pub locks: Arc<SessionLocks>,
     /// Every setting by lower-case name, for `current_setting` and `pg_settings`.
     pub settings: Arc<std::collections::HashMap<String, String>>,
+    pub origins: Origins,
     /// The step of a saga that the statement belongs to.
     pub saga: Option<Arc<RunningStep>>,
 }
@@ -141,6 +142,7 @@ impl SessionInfo {
             sessions: Arc::default(),
             node: None,
             settings: Arc::default(),
+            origins: Origins::default(),
             saga: None,
         }
     }

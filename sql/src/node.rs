@@ -24,7 +24,7 @@ use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::{
-    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, Usage, Xids,
+    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, SystemSettings, Usage, Xids,
 };
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;
@@ -62,6 +62,7 @@ pub struct SqlNode {
     pub(crate) catalogs: CatalogShelf,
     pub jobs: Arc<Jobs>,
     pub sagas: Arc<Sagas>,
+    pub system: Arc<SystemSettings>,
     pub(crate) functions: Bodies,
     pub(crate) pending_rows: PendingRows,
     pub(crate) followers: Followers,
@@ -94,6 +95,7 @@ impl SqlNode {
             catalog: Arc::new(catalog.since_last_change(&db).await?),
             prepared: Arc::new(PreparedTransactions::load(&db).await?),
             jobs: Arc::new(Jobs::load(&db).await?),
+            system: Arc::new(SystemSettings::load(&db).await?),
             xids: Xids::start(&db).await?,
             ..SqlNode::empty(&db, options, engine)
         });
@@ -125,6 +127,7 @@ impl SqlNode {
             prepared: Arc::default(),
             jobs: Arc::default(),
             sagas: Arc::default(),
+            system: Arc::default(),
             functions: Bodies::default(),
             pending_rows: PendingRows::default(),
             followers: Followers::default(),
@@ -161,6 +164,7 @@ impl SqlNode {
             jobs: self.jobs.clone(),
             usage: self.usage.clone(),
             catalog: self.catalog.clone(),
+            system: self.system.clone(),
             cluster: self.options.cluster.clone(),
         }
     }

@@ -5,12 +5,14 @@
 //! - `check`: the settings whose values mean something to this server, and those it must refuse.
 //! - `live`: the picture of settings in typed form that the hot paths read, with `log` and `tracking`.
 //! - `image`: the values, for another node.
+//! - `defaults`: what the operator has chosen for all clients.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
 //! so undoing is putting them back.
 
 mod check;
+mod defaults;
 mod definition;
 mod image;
 mod list;
@@ -20,6 +22,7 @@ mod tracking;
 mod value;
 
 pub use check::normal_time_zone;
+pub use defaults::{Defaults, Origins};
 use definition::OWN_PREFIX;
 pub use definition::{Context, Definition, Kind, REPORTED, SettingId, definitions, find};
 pub(crate) use image::{Named, SettingsImage};
@@ -73,6 +76,22 @@ struct Values {
     custom: BTreeMap<String, String>,
 }
 
+impl Values {
+    fn put(&mut self, name: &str, value: &str, source: Source) -> Result<()> {
+        match find(name) {
+            Some(id) => {
+                id.definition().may_change(source)?;
+                self.known.insert(id, check::accept(id.definition(), value)?);
+            }
+            None => {
+                check_custom_name(name)?;
+                self.custom.insert(name.to_lowercase(), value.to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
 /// Both layers of a session's values; cloning is two reference counts.
 #[derive(Clone, Debug, Default)]
 pub struct Layers {
@@ -83,7 +102,9 @@ pub struct Layers {
 /// The settings of one session.
 #[derive(Default, Clone, Debug)]
 pub struct Settings {
-    /// Values that RESET goes back to: defaults, the server's configuration, startup options.
+    /// Below `base`.
+    defaults: Arc<Defaults>,
+    /// Values that RESET goes back to: the server's own, the role's, startup options.
     base: Arc<Values>,
     layers: Layers,
     live: Live,
@@ -103,18 +124,7 @@ impl Settings {
 
     /// Sets a value that RESET returns to.
     pub fn set_base(&mut self, name: &str, value: &str, source: Source) -> Result<()> {
-        match find(name) {
-            Some(id) => {
-                let definition = id.definition();
-                definition.may_change(source)?;
-                let value = check::accept(definition, value)?;
-                Arc::make_mut(&mut self.base).known.insert(id, value);
-            }
-            None => {
-                check_custom_name(name)?;
-                Arc::make_mut(&mut self.base).custom.insert(name.to_lowercase(), value.to_owned());
-            }
-        }
+        Arc::make_mut(&mut self.base).put(name, value, source)?;
         self.lasting += 1;
         self.refresh(find(name));
         Ok(())
@@ -131,6 +141,8 @@ impl Settings {
         };
         let definition = id.definition();
         definition.may_change(source)?;
+        // Without a value of its own the session follows the defaults again.
+        let follows = value.is_none();
         let value = match value {
             Some(text) => check::accept(definition, text)?,
             None => self.base_value(id).to_owned(),
@@ -143,7 +155,12 @@ impl Settings {
             if self.layers.local.known.contains_key(&id) {
                 Arc::make_mut(&mut self.layers.local).known.remove(&id);
             }
-            Arc::make_mut(&mut self.layers.session).known.insert(id, value);
+            let known = &mut Arc::make_mut(&mut self.layers.session).known;
+            if follows {
+                known.remove(&id)
+            } else {
+                known.insert(id, value)
+            };
         }
         self.refresh(Some(id));
         Ok(())
@@ -161,15 +178,27 @@ impl Settings {
     }
 
     fn set_custom(&mut self, name: &str, value: Option<&str>, local: bool) {
-        let value = value
-            .map(str::to_owned)
-            .unwrap_or_else(|| self.base.custom.get(name).cloned().unwrap_or_default());
+        let below =
+            self.defaults.layers().into_iter().chain([&*self.base]).rev().find_map(|l| l.custom.get(name));
+        let follows = value.is_none() && below.is_some();
+        let value = value.or(below.map(String::as_str)).unwrap_or_default().to_owned();
         if local {
             Arc::make_mut(&mut self.layers.local).custom.insert(name.to_owned(), value);
         } else {
             Arc::make_mut(&mut self.layers.local).custom.remove(name);
-            Arc::make_mut(&mut self.layers.session).custom.insert(name.to_owned(), value);
+            let custom = &mut Arc::make_mut(&mut self.layers.session).custom;
+            if follows {
+                custom.remove(name)
+            } else {
+                custom.insert(name.to_owned(), value)
+            };
         }
+    }
+
+    /// Of two values of a name the later one counts.
+    fn all_layers(&self) -> [&Values; 5] {
+        let [options, stored] = self.defaults.layers();
+        [options, stored, &self.base, &self.layers.session, &self.layers.local]
     }
 
     /// RESET ALL: every setting a user may change goes back to its base value.
@@ -194,8 +223,8 @@ impl Settings {
         match find(&lower) {
             Some(id) => Ok(id.definition().display(self.value(id))),
             None => {
-                let layers = [&self.layers.local, &self.layers.session, &self.base];
-                layers.iter().find_map(|l| l.custom.get(&lower)).cloned().ok_or_else(|| unknown(name))
+                let found = self.all_layers().into_iter().rev().find_map(|l| l.custom.get(&lower));
+                found.cloned().ok_or_else(|| unknown(name))
             }
         }
     }
@@ -210,7 +239,8 @@ impl Settings {
     }
 
     fn base_value(&self, id: SettingId) -> &str {
-        self.base.known.get(&id).map_or(id.definition().default, String::as_str)
+        let chosen = self.base.known.get(&id).or_else(|| self.defaults.known(id));
+        chosen.map_or(id.definition().default, String::as_str)
     }
 
     /// Handles to put back later.
@@ -300,7 +330,7 @@ impl Settings {
         for (id, definition) in definitions() {
             map.insert(definition.name.to_lowercase(), definition.display(self.value(id)));
         }
-        for layer in [&self.base, &self.layers.session, &self.layers.local] {
+        for layer in self.all_layers() {
             map.extend(layer.custom.iter().map(|(k, v)| (k.clone(), v.clone())));
         }
         let map = Arc::new(map);
@@ -316,7 +346,7 @@ impl Settings {
             .map(|(id, d)| (d.name.to_owned(), d.display(self.value(id))))
             .collect();
         let mut custom: BTreeMap<&String, &String> = BTreeMap::new();
-        for layer in [&self.base, &self.layers.session, &self.layers.local] {
+        for layer in self.all_layers() {
             custom.extend(&layer.custom);
         }
         rows.extend(custom.into_iter().map(|(k, v)| (k.clone(), v.clone())));

@@ -5,6 +5,7 @@
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
 //! - `usage`: what they have done, counted.
 //! - `cluster`: the other nodes. `configured`: this one's configuration. `backups`: copies elsewhere.
+//! - `system`: the settings of ALTER SYSTEM. `secret`: the one of log-ins.
 
 pub mod activity;
 pub mod backups;
@@ -16,7 +17,9 @@ pub mod hub;
 pub(crate) mod jobs;
 pub(crate) mod notification;
 mod prepared;
+mod secret;
 mod sequence;
+pub(crate) mod system;
 pub(crate) mod usage;
 mod xids;
 
@@ -30,8 +33,10 @@ pub use jobs::record::{JobKind, JobRecord, JobState};
 pub use notification::Notification;
 pub(crate) use notification::check_notification;
 pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
+pub use secret::mock_secret;
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
+pub use system::SystemSettings;
 pub use usage::{Latencies, LatencyCounts, Usage};
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
@@ -47,6 +52,7 @@ pub struct NodeView {
     pub jobs: Arc<Jobs>,
     pub(crate) usage: Arc<Usage>,
     pub(crate) catalog: Arc<CatalogStore>,
+    pub system: Arc<SystemSettings>,
     pub cluster: Arc<dyn Cluster>,
 }
 

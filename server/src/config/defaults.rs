@@ -3,16 +3,6 @@
 use super::{ConfigError, wrong};
 use sql::settings::{Settings, Source, find};
 
-/// Settings that belong to one session or one transaction.
-const OF_ONE: [&str; 6] = [
-    "role",
-    "session_authorization",
-    "seed",
-    "transaction_isolation",
-    "transaction_read_only",
-    "transaction_deferrable",
-];
-
 /// Names and values, each of which a superuser could give when connecting. Of two values of a name the later one counts.
 pub(super) fn checked(pairs: &[String]) -> Result<Vec<(String, String)>, ConfigError> {
     pairs.iter().map(|pair| one(pair)).collect()
@@ -22,7 +12,7 @@ fn one(pair: &str) -> Result<(String, String), ConfigError> {
     let Some((name, value)) = pair.split_once('=').map(|(name, value)| (name.trim(), value.trim())) else {
         return wrong(format!("set: \"{pair}\" is not of the form name=value"));
     };
-    if find(name).is_some_and(|id| OF_ONE.contains(&id.definition().name)) {
+    if find(name).is_some_and(|id| id.definition().is_of_one_session()) {
         return wrong(format!("set: \"{name}\" cannot be set for all sessions"));
     }
     match Settings::preview(name, value, Source::Startup { superuser: true }) {

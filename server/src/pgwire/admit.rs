@@ -7,7 +7,7 @@ use super::tunnel::Origin;
 use super::visit::Visitor;
 use crate::access::{ClientCert, Method, Way};
 use crate::config::Authentication;
-use sql::node::SqlNode;
+use crate::role::Leading;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
 use std::io;
@@ -25,16 +25,16 @@ struct Demand {
 pub(super) async fn admit(
     visitor: &mut Visitor,
     shared: &Shared,
-    node: &SqlNode,
+    leading: &Leading,
     startup: &Startup,
 ) -> io::Result<Result<(Login, Method), Refusal>> {
-    let found = run::login(node, &startup.database, &startup.user)
+    let found = run::login(&leading.sql, &startup.database, &startup.user)
         .and_then(|login| Ok((demand(&visitor.arrival.origin, shared, startup, &login)?, login)));
     let (demand, login) = match found {
         Ok(found) => found,
         Err(error) => return Ok(Err(error.into())),
     };
-    if let Err(refusal) = prove(visitor, shared, startup, &login, demand).await? {
+    if let Err(refusal) = prove(visitor, shared, leading, startup, &login, demand).await? {
         return Ok(Err(Refusal { rule: demand.line, ..refusal }));
     }
     Ok(login
@@ -75,6 +75,7 @@ fn without_rules(way: Way, shared: &Shared) -> Result<Method, SqlError> {
 async fn prove(
     visitor: &mut Visitor,
     shared: &Shared,
+    leading: &Leading,
     startup: &Startup,
     login: &Login,
     Demand { method, client_cert, .. }: Demand,
@@ -87,7 +88,9 @@ async fn prove(
     let proved = match method {
         Method::Trust | Method::Cert => Ok(()),
         Method::Reject => Err(failed(method, origin, startup).into()),
-        Method::Scram | Method::Md5 => auth::password(visitor, shared, startup, login).await?,
+        Method::Scram | Method::Md5 => {
+            auth::password(visitor, shared, startup, login, &leading.mock_secret).await?
+        }
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
             Err(Refusal::because(failed(method, origin, startup), "the system's user has another name"))

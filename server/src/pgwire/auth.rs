@@ -46,8 +46,11 @@ pub(super) async fn password(
     shared: &Shared,
     startup: &Startup,
     login: &Login,
+    mock_secret: &[u8],
 ) -> io::Result<Result<(), Refusal>> {
-    Ok(scram(visitor, shared, startup, login.verifier()).await?.map_err(|error| {
+    let known = login.verifier().and_then(Verifier::parse);
+    let verifier = known.unwrap_or_else(|| Verifier::mock(mock_secret, &startup.user));
+    Ok(scram(visitor, shared, startup, verifier).await?.map_err(|error| {
         let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
         Refusal { error, reason, rule: None }
     }))
@@ -74,7 +77,7 @@ async fn scram(
     Visitor { socket, input, out, arrival, .. }: &mut Visitor,
     shared: &Shared,
     startup: &Startup,
-    verifier: Option<&str>,
+    verifier: Verifier,
 ) -> io::Result<Result<(), SqlError>> {
     let binding = arrival.origin.certificate_hash.clone().map_or(Binding::None, Binding::Certificate);
     let plus = (binding != Binding::None).then_some(PLUS);
@@ -90,8 +93,6 @@ async fn scram(
     if !plus && mechanism != PLAIN {
         return Ok(Err(malformed("client selected an invalid SASL authentication mechanism")));
     }
-    let known = verifier.and_then(Verifier::parse);
-    let verifier = known.unwrap_or_else(|| Verifier::mock(&shared.mock_secret, &startup.user));
     let exchange = match Exchange::begin(verifier, client_first, plus, &binding) {
         Ok(exchange) => exchange,
         Err(failure) => return Ok(Err(error(failure, &startup.user))),

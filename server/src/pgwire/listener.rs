@@ -38,8 +38,6 @@ const SOON: Duration = Duration::from_secs(1);
 /// What every connection uses.
 pub(crate) struct Shared {
     pub(crate) role: Arc<Role>,
-    /// Key of the verifiers that unknown roles seem to have.
-    pub(crate) mock_secret: [u8; 32],
     pub(crate) pauses: Pauses,
     pub(crate) gate: Arc<Gate>,
     pub(crate) welcome: RwLock<Arc<Welcome>>,
@@ -56,8 +54,6 @@ pub(crate) struct Welcome {
     pub(crate) rules: Option<Vec<Rule>>,
     /// Time for everything before the first ReadyForQuery.
     pub(crate) authentication_timeout: Duration,
-    /// Settings that sessions begin with.
-    pub(crate) defaults: Vec<(String, String)>,
 }
 
 impl Shared {

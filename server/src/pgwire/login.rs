@@ -48,9 +48,7 @@ async fn begin(
         }
         Want::Start(startup) => {
             let login = log_in(&mut visitor, shared, leading, startup).await?;
-            login.and_then(|(login, method)| {
-                Ok((start(shared, leading, &origin, startup, &login)?, Some(method)))
-            })
+            login.and_then(|(login, method)| Ok((start(leading, &origin, startup, &login)?, Some(method))))
         }
     };
     let (session, method) = match session {
@@ -85,16 +83,10 @@ async fn log_in(
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut visitor.out, unknown);
     }
-    admit::admit(visitor, shared, &leading.sql, startup).await
+    admit::admit(visitor, shared, leading, startup).await
 }
 
-fn start(
-    shared: &Shared,
-    leading: &Leading,
-    origin: &Origin,
-    startup: &Startup,
-    login: &Login,
-) -> Result<Session, SqlError> {
+fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -> Result<Session, SqlError> {
     leading.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
     let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
     let mut session = Session::new(SessionStart {
@@ -107,11 +99,9 @@ fn start(
         superuser: login.superuser,
     });
     for (name, value) in Line::of(keepalive(origin.keepalive)).settings() {
-        session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
-    }
-    let welcome = shared.welcome.read().clone();
-    for (name, value) in &welcome.defaults {
-        session.settings_mut().set_base(name, value, Source::Server)?;
+        if !session.settings().has_default(name) {
+            session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
+        }
     }
     session.apply_startup(&login.settings, &startup.settings)?;
     Ok(session)

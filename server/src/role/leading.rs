@@ -9,8 +9,8 @@ use crate::config::Authentication;
 use crate::password;
 use cluster::{Leader, Lease, ProposeError};
 use sql::node::{SqlNode, SqlOptions};
-use sql::shared::Sessions;
 use sql::shared::hub::Places;
+use sql::shared::{Configured, Sessions};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
@@ -32,6 +32,8 @@ pub(crate) struct Leading {
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) lease: Arc<Lease>,
     backups: Arc<LeaderBackups>,
+    /// Key of the verifiers that unknown roles seem to have.
+    pub(crate) mock_secret: [u8; 32],
     is_leaving: AtomicBool,
 }
 
@@ -45,6 +47,8 @@ impl Leading {
         let backups = LeaderBackups::open(&db, &role.node.store, &config.data_dir).await;
         let backups = backups.map_err(|e| format!("backups: {e}"))?;
         let options = SqlOptions { backups: Some(backups.clone()), ..sql_options(&role.node) };
+        let mock_secret =
+            sql::shared::mock_secret(&db).await.map_err(|e| format!("the secret of log-ins: {e}"))?;
         let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
         let places = Places { all: config.max_connections, reserved: config.reserved_connections };
         let sessions = Sessions::new(places, role.configured.read().clone());
@@ -52,7 +56,14 @@ impl Leading {
             let first = (lease.term().0 % (i32::MAX as u64 / PIDS_A_TERM)) * PIDS_A_TERM;
             sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
         }
-        let leading = Arc::new(Leading { sql, sessions, lease, backups, is_leaving: AtomicBool::new(false) });
+        let leading = Arc::new(Leading {
+            sql,
+            sessions,
+            lease,
+            backups,
+            mock_secret,
+            is_leaving: AtomicBool::new(false),
+        });
         if let Err(error) = leading.complete(role).await {
             leading.end().await;
             return Err(error);
@@ -79,6 +90,11 @@ impl Leading {
             *role.password.lock() = Some(made);
         }
         Ok(())
+    }
+
+    pub(super) fn configure(&self, configured: &Configured) {
+        self.sql.system.set_options(&configured.defaults);
+        self.sessions.configure(configured.clone());
     }
 
     /// Whether sessions are to move as soon as they rest.

@@ -1,6 +1,7 @@
 //! Several nodes as processes: what their clients and their operator see. The protocols themselves are the simulator's.
 
 mod access;
+mod alter_system;
 mod backups;
 mod data;
 mod log;

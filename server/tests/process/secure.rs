@@ -167,3 +167,35 @@ async fn a_newer_protocol_is_negotiated() {
     assert_eq!(&answer, b"v\0\0\0\x15\0\x03\0\0\0\0\0\x01_pq_.new\0R\0\0\0\x08\0\0\0");
     server.stop();
 }
+
+/// The salt that the server shows to somebody who says that he is `user`.
+async fn salt(server: &Server, user: &str) -> String {
+    let mut socket = TcpStream::connect(server.sql).await.unwrap();
+    let framed = |body: &[u8]| [&(body.len() as u32 + 4).to_be_bytes()[..], body].concat();
+    let first = b"n,,n=,r=abcdefgh";
+    let start = framed(format!("\0\x03\0\0user\0{user}\0\0").as_bytes());
+    let answer = framed(&[b"SCRAM-SHA-256\0", &(first.len() as u32).to_be_bytes()[..], first].concat());
+    let mut told = Vec::new();
+    for message in [start, [b"p", &answer[..]].concat()] {
+        socket.write_all(&message).await.unwrap();
+        assert_eq!(socket.read_u8().await.unwrap(), b'R');
+        told = vec![0; socket.read_u32().await.unwrap() as usize - 4];
+        socket.read_exact(&mut told).await.unwrap();
+    }
+    String::from_utf8_lossy(&told).split(',').find(|part| part.starts_with("s=")).unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_role_keeps_its_salt_over_a_restart() {
+    let (dir, other_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let server = Server::start(dir.path(), &[]);
+    let first = salt(&server, "nobody").await;
+    assert_ne!(salt(&server, "somebody").await, first);
+    server.kill();
+    assert_eq!(salt(&Server::start(dir.path(), &[]), "nobody").await, first);
+    assert_ne!(
+        salt(&Server::start(other_dir.path(), &[]), "nobody").await,
+        first,
+        "each cluster has its secret"
+    );
+}

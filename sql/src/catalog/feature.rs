@@ -36,6 +36,9 @@ macro_rules! extension {
 pub(crate) const PREPARED_SERIALIZABLE: Feature =
     Feature { name: "prepared-serializable", is_in: |_, _| false };
 
+/// Sessions would begin with other settings than ALTER SYSTEM has stored.
+pub(crate) const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
+
 /// All that this build knows. One that has been in a release stays here for ever.
 pub const FEATURES: &[Feature] = &[
     Feature {
@@ -113,6 +116,7 @@ pub const FEATURES: &[Feature] = &[
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,
     PREPARED_SERIALIZABLE,
+    SYSTEM_SETTINGS,
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",

@@ -9,6 +9,7 @@
 //! | statistics | `table prefix (sid 5, index 0) · table oid u32` | see `statistics::store` |
 //! | prepared transaction | `table prefix (sid 6, index 0) · gid text · part u32` | see `shared::prepared` |
 //! | backups taken, and their schedules | `table prefix (sid 7) · …` | see `backup::state` |
+//! | of the whole cluster | `table prefix (sid 8, index 0) · name bytes` | see `shared::system`, `shared::secret` |
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
@@ -38,6 +39,7 @@ const COUNTERS: u64 = 2;
 const SEQUENCES: u64 = 3;
 const ABANDONED: u64 = 4;
 const PREPARED: u64 = 6;
+const SYSTEM: u64 = 8;
 const JOBS: u64 = 16;
 const FORMAT: u8 = 1;
 
@@ -362,6 +364,13 @@ pub fn prepared_key(gid: &str, part: u32) -> txn::Key {
 /// The parts of all prepared transactions.
 pub fn prepared_span() -> Span {
     prefix_span(&table_prefix(PREPARED, 0))
+}
+
+/// Key of a row that the whole cluster has once.
+pub(crate) fn system_key(name: &str) -> Key {
+    let mut key = KeyWriter::table(SYSTEM, 0);
+    key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
+    key.finish().into()
 }
 
 /// Key of a job's row.

@@ -7,7 +7,7 @@ use crate::catalog::builtin::Row;
 use crate::catalog::builtin::definition::File;
 use crate::catalog::builtin::value::{flag, name, named, optional, texts};
 use crate::privilege::tell::may_examine;
-use crate::settings::find;
+use crate::settings::{Defaults, find};
 use crate::shared::RuleRow;
 use crate::types::datetime::MICROS_PER_SECOND;
 use crate::types::datetime::abbreviation::{self, Meaning};
@@ -43,8 +43,8 @@ fn in_base_unit(shown: &str, unit: &str) -> String {
     }
 }
 
-/// The settings that the session knows. Where a value came from is not kept: it is `default` while
-/// it equals the built-in one, `session` otherwise.
+/// The settings that the session knows. Where the operator has chosen no value, its source is `default` while it equals the
+/// built-in one, `session` otherwise.
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let file = File::open("pg_settings");
     let mut rows = Vec::new();
@@ -63,7 +63,12 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             None => shown.clone(),
         };
         let boot = find(setting).map_or("", |id| id.definition().default);
-        let source = if boot == value { "default" } else { "session" };
+        let reset = find(setting).map_or("", |id| cx.session.origins.reset_value(id));
+        let source = cx.session.origins.chosen_by(setting).unwrap_or(if boot == value {
+            "default"
+        } else {
+            "session"
+        });
         let enums = field("enumvals").map(|list| {
             let inner = list.trim_start_matches('{').trim_end_matches('}').to_owned();
             texts(inner.split(',').map(|item| item.trim_matches('"')))
@@ -82,7 +87,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             text("max_val"),
             enums.unwrap_or(Datum::Null),
             name(boot),
-            name(boot),
+            name(reset),
             Datum::Null,
             Datum::Null,
             flag(false),
@@ -101,7 +106,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             null(),
             name("user"),
             name("string"),
-            name("session"),
+            name(cx.session.origins.chosen_by(setting).unwrap_or("session")),
             null(),
             null(),
             null(),
@@ -113,6 +118,23 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         ]);
     }
     Ok(rows)
+}
+
+/// `pg_file_settings`: what ALTER SYSTEM has stored, and whether a reload can use it. It is in no file.
+pub(super) fn stored(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let stored = cx.session.node.as_ref().map(|node| node.system.stored()).unwrap_or_default();
+    let row = |(number, (setting, value)): (i32, (String, String))| {
+        let error = Defaults::check(&setting, &value).err().map(|error| error.message().to_owned());
+        let known = [
+            ("seqno", Datum::Int4(number)),
+            ("name", name(find(&setting).map_or(setting.as_str(), |id| id.definition().name))),
+            ("setting", name(value)),
+            ("applied", flag(error.is_none())),
+            ("error", optional(error)),
+        ];
+        named(view, &known)
+    };
+    Ok((1..).zip(stored).map(row).collect())
 }
 
 /// `pg_hba_file_rules`: the file as it is now, so that a change can be looked at before a reload.

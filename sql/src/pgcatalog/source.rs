@@ -55,8 +55,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_enum", Source::Computed(types::labels)),
     ("pg_event_trigger", Source::Empty),
     ("pg_extension", Source::Shared(extension::rows)),
-    // There are no files to show: the server is configured by its command line.
-    ("pg_file_settings", Source::Empty),
+    ("pg_file_settings", Source::Shared(settings::stored)),
     ("pg_foreign_data_wrapper", Source::Empty),
     ("pg_foreign_server", Source::Empty),
     ("pg_foreign_table", Source::Empty),

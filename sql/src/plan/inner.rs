@@ -103,15 +103,17 @@ pub(crate) fn plan_inner(
     let setting = as_call(&given)?;
     let is_set = setting.is_some();
     let statement = setting.unwrap_or(given);
+    let alters_system =
+        matches!(&statement.body, Body::Session(it) if matches!(**it, SessionStatement::AlterSystem(_)));
+    if let Some(what) = runs_alone(&statement).or(alters_system.then_some("ALTER SYSTEM")) {
+        let message = format!("{what} cannot be executed from a function");
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
     if !matches!(
         statement.body,
         Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_)
     ) {
         return Err(SqlError::not_built("this statement in PL/pgSQL"));
-    }
-    if let Some(what) = runs_alone(&statement) {
-        let message = format!("{what} cannot be executed from a function");
-        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
     }
     let view = View::of(info, catalog);
     let cx = PlanContext { catalog: catalog.clone(), info: info.clone() };

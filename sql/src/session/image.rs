@@ -230,6 +230,8 @@ impl Session {
             superuser: login.superuser,
         });
         session.settings.resume(&image.settings)?;
+        // No version: its next command brings this leader's.
+        session.defaults_seen = Some(u64::MAX);
         session.roles = image.roles.clone();
         session.roles.check(&session.settings, &catalog)?;
         for statement in &image.statements {

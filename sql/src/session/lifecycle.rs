@@ -57,6 +57,8 @@ pub struct Session {
     pub(super) entry: SessionEntry,
     pub(super) roles: Roles,
     pub(super) settings: Settings,
+    /// The version of the operator's defaults that it has. `None`: it is the server's own, which they do not concern.
+    pub(super) defaults_seen: Option<u64>,
     pub(super) txn: SessionTxn,
     pub(super) statements: Statements,
     pub(super) portals: Portals,
@@ -79,6 +81,11 @@ pub struct Session {
 impl Session {
     pub fn new(start: SessionStart) -> Session {
         let mut settings = Settings::default();
+        let defaults_seen = start.entry.has_client().then(|| {
+            let (version, defaults) = start.node.system.defaults();
+            settings.begin_with_defaults(defaults);
+            version
+        });
         let server = [
             ("session_authorization", &*start.role_name),
             ("is_superuser", if start.superuser { "on" } else { "off" }),
@@ -122,6 +129,7 @@ impl Session {
                 start.entry.handle.pid,
             ),
             settings: settings.picture(),
+            origins: settings.origins(),
             saga: None,
         };
         info.introduce(&mut start.entry.handle.activity.lock());
@@ -132,6 +140,7 @@ impl Session {
             entry: start.entry,
             roles: Roles::new(start.role, &info.session_role_name),
             settings,
+            defaults_seen,
             txn: SessionTxn::default(),
             statements: Statements::shown_by(info.kept.clone()),
             portals: Portals::shown_by(info.kept.clone()),
@@ -249,6 +258,7 @@ impl Session {
             read_from: self.settings.live().read_from,
             tracking: self.settings.live().tracking,
             settings: self.settings.picture(),
+            origins: self.settings.origins(),
             ..SessionInfo::clone(&self.info)
         });
         self.info_key = key;
@@ -284,6 +294,7 @@ impl Session {
         }
         self.statement_start = now();
         if self.txn.phase == Phase::Idle {
+            self.follow_defaults();
             self.begin_transaction(Phase::Implicit);
         }
         self.follow_transaction_timeout();

@@ -1,8 +1,8 @@
 //! The statements that a session answers itself.
 //!
 //! `utility` sends each one to its family: `block` (transactions), `setting`, `prepared` (PREPARE and
-//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `analyze`; the few that stand
-//! alone are here.
+//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `analyze`, `system` (ALTER SYSTEM); the few
+//! that stand alone are here.
 
 mod analyze;
 mod block;
@@ -10,6 +10,7 @@ mod fetch;
 mod notify;
 mod prepared;
 mod setting;
+mod system;
 mod two_phase;
 
 use super::deferred::Deferred;
@@ -66,7 +67,7 @@ impl Session {
     /// Runs a statement of the session. All but the end of a transaction is boxed: the future would be as
     /// large as the largest of them.
     pub(super) async fn utility(&mut self, prepared: Arc<Prepared>, params: Vec<Datum>) -> Result<Outcome> {
-        let Some(Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
+        let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
             return Err(SqlError::internal("a portal without a statement of the session"));
         };
         match &**statement {
@@ -100,6 +101,7 @@ impl Session {
             SessionStatement::Set { scope, name, values } => self.set(*scope, name, values.as_deref()),
             SessionStatement::Reset { name } => self.reset(name.as_deref()),
             SessionStatement::Show { name } => self.show(name.as_deref()),
+            SessionStatement::AlterSystem(alter) => Box::pin(self.alter_system(whole, alter)).await,
             SessionStatement::Prepare { name, types, statement } => self.prepare(name, types, statement),
             SessionStatement::Execute { name, args } => Box::pin(self.execute_prepared(name, args)).await,
             SessionStatement::Deallocate { name } => self.deallocate(name.as_deref()),

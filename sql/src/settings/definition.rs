@@ -251,6 +251,19 @@ impl Definition {
         self.name.starts_with("tcp_")
     }
 
+    /// Whether it belongs to one session or one transaction, so that it has no default for all.
+    pub fn is_of_one_session(&self) -> bool {
+        matches!(
+            self.name,
+            "role"
+                | "session_authorization"
+                | "seed"
+                | "transaction_isolation"
+                | "transaction_read_only"
+                | "transaction_deferrable"
+        )
+    }
+
     /// Whether `source` may change this setting now.
     pub fn may_change(&self, source: Source) -> Result<()> {
         let name = self.name;

@@ -1,8 +1,9 @@
 //! A session's settings as names and canonical values, for another node.
 
-use super::{Context, Settings, Source, Values, find};
+use super::{Context, Defaults, Settings, Source, Values, find};
 use crate::Result;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Names with their values.
 pub(crate) type Named = Vec<(String, String)>;
@@ -10,6 +11,9 @@ pub(crate) type Named = Vec<(String, String)>;
 /// What outlasts a transaction, without what the node's configuration decides.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SettingsImage {
+    /// Of `--set` and ALTER SYSTEM, as the client knows them. The next leader's replace them, and the client is told.
+    #[serde(default)]
+    defaults: [Named; 2],
     /// What RESET goes back to.
     base: Named,
     session: Named,
@@ -31,13 +35,20 @@ fn is_of_node(name: &str) -> bool {
 
 impl SettingsImage {
     pub(crate) fn bytes(&self) -> usize {
-        self.base.iter().chain(&self.session).map(|(name, value)| name.len() + value.len()).sum()
+        self.defaults
+            .iter()
+            .flatten()
+            .chain(&self.base)
+            .chain(&self.session)
+            .map(|(name, value)| name.len() + value.len())
+            .sum()
     }
 }
 
 impl Settings {
     pub(crate) fn image(&self) -> SettingsImage {
         SettingsImage {
+            defaults: self.defaults.layers().map(|layer| layer.named().collect()),
             base: self.base.named().filter(|(name, _)| !is_of_node(name)).collect(),
             session: self.layers.session.named().collect(),
         }
@@ -45,10 +56,7 @@ impl Settings {
 
     /// All that differs from the defaults now; of two values of a name the later one counts.
     pub(crate) fn in_force(&self) -> Named {
-        [&self.base, &self.layers.session, &self.layers.local]
-            .into_iter()
-            .flat_map(|layer| layer.named())
-            .collect()
+        self.all_layers().into_iter().flat_map(Values::named).collect()
     }
 
     /// The value that RESET gives, and the one in force.
@@ -63,6 +71,8 @@ impl Settings {
 
     /// Takes over an image whose client knows the values already. Whoever set them was allowed to.
     pub(crate) fn resume(&mut self, image: &SettingsImage) -> Result<()> {
+        let [options, stored] = &image.defaults;
+        self.begin_with_defaults(Arc::new(Defaults::of(options, stored)));
         for (name, value) in &image.base {
             self.set_base(name, value, Source::Server)?;
         }

@@ -8,6 +8,8 @@ use std::sync::Arc;
 pub struct Configured {
     /// Names and values of the settings that it decides.
     pub settings: Vec<(&'static str, String)>,
+    /// Those of `--set`.
+    pub defaults: Vec<(String, String)>,
     /// Reads the file of access rules as it is now, whichever rules are in effect; `None`: the node has no such file.
     pub read_rules: Option<RulesReader>,
 }

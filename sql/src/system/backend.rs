@@ -43,12 +43,14 @@ fn target(cx: &SystemContext<'_>, args: &[Datum], words: &Words) -> Result<Optio
     Ok(Some(handle))
 }
 
-/// The server reads its configuration soon after; what it makes of it stands in its log.
+/// What ALTER SYSTEM has stored is in force at once. The server reads its files soon after; what it makes of them stands in
+/// its log.
 fn reload(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     if !cx.session.superuser {
         let message = "permission denied for function pg_reload_conf";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
+    cx.session.node.iter().for_each(|node| node.system.reload());
     cx.session.sessions.ask_reload();
     Ok(Datum::Bool(true))
 }

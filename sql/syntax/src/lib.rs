@@ -169,6 +169,7 @@ pub enum SessionStatement {
     Show {
         name: Option<String>,
     },
+    AlterSystem(AlterSystem),
     Prepare {
         name: String,
         types: Vec<sqlparser::ast::DataType>,
@@ -211,6 +212,16 @@ pub enum SessionStatement {
         analyze: bool,
         tables: Vec<Vec<String>>,
     },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AlterSystem {
+    /// `values` is `None` for RESET and DEFAULT.
+    One {
+        name: String,
+        values: Option<Vec<String>>,
+    },
+    ResetAll,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

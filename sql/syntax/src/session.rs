@@ -2,8 +2,8 @@
 
 use super::cursor::Cursor;
 use super::{
-    Body, Discard, FetchDirection, Isolation, LockTable, Right, SessionStatement, SetScope, Statement,
-    TransactionModes, statement, with_parser,
+    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, Right, SessionStatement, SetScope,
+    Statement, TransactionModes, statement, with_parser,
 };
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Io, TypeRef, interval_typmod};
@@ -80,7 +80,7 @@ pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     Ok(Some(parsed))
 }
 
-/// Statements that are not built and that not everybody may run.
+/// Statements that not everybody may run, and that begin like definitions. Most of them are not built.
 pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     let (what, takes) = if c.take(&["create", "rule"]) || c.take(&["create", "or", "replace", "rule"]) {
         while !c.take(&["to"]) {
@@ -92,12 +92,26 @@ pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
         ("CREATE RULE", Some(Right::Table(c.qualified()?)))
     } else if c.take(&["create", "event", "trigger"]) {
         ("CREATE EVENT TRIGGER", Some(Right::Superuser(format!("create event trigger \"{}\"", c.name()?))))
-    } else if c.take(&["alter", "system", "set"]) || c.take(&["alter", "system", "reset"]) {
-        ("ALTER SYSTEM", Some(Right::Superuser(format!("set parameter \"{}\"", c.qualified()?.join(".")))))
+    } else if c.take(&["alter", "system"]) {
+        return Ok(Some(SessionStatement::AlterSystem(alter_system(c)?)));
     } else {
         return Ok(None);
     };
     Ok(Some(SessionStatement::NotBuilt { what, takes }))
+}
+
+fn alter_system(c: &mut Cursor<'_>) -> Result<AlterSystem> {
+    let alter = if c.take(&["reset", "all"]) {
+        AlterSystem::ResetAll
+    } else if c.take(&["reset"]) {
+        AlterSystem::One { name: setting_name(c)?, values: None }
+    } else {
+        c.expect(&["set"])?;
+        let (name, values) = plain_assignment(c)?;
+        AlterSystem::One { name, values }
+    };
+    c.finish()?;
+    Ok(alter)
 }
 
 fn starts_with(c: &Cursor<'_>, words: &[&str]) -> bool {
@@ -266,6 +280,11 @@ pub(super) fn assignment(c: &mut Cursor<'_>) -> Result<(String, Option<Vec<Strin
         c.at += 1;
         return Ok(("search_path".into(), Some(vec![c.string()?])));
     }
+    plain_assignment(c)
+}
+
+/// `name { = | TO } { values | DEFAULT }`.
+fn plain_assignment(c: &mut Cursor<'_>) -> Result<(String, Option<Vec<String>>)> {
     let name = setting_name(c)?;
     if !c.take_token(&Token::Eq) {
         c.expect(&["to"])?;

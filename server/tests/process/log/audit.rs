@@ -57,3 +57,18 @@ async fn a_line_names_who_logged_in_and_whose_rights_were_used() {
     let done = line_with(&server, "statement", "ALTER ROLE ann PASSWORD '***' SUPERUSER").await;
     assert_eq!(shown(&done, &fields), "ann | postgres | postgres | committed | -");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn alter_system_has_its_line() {
+    let (server, _dir) = start(&["--insecure"]);
+    let client = server.client().await;
+    value(&client, "ALTER SYSTEM SET log_statement = 'ddl'").await;
+    client.batch_execute("ALTER SYSTEM RESET nothing_known").await.unwrap_err();
+    assert_eq!(
+        of_target(&all_lines(&server, &client).await, "audit", &["outcome", "sqlstate", "statement"]),
+        [
+            "committed | - | ALTER SYSTEM SET log_statement = 'ddl'",
+            "failed | 42704 | ALTER SYSTEM RESET nothing_known"
+        ]
+    );
+}

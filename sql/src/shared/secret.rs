@@ -1,0 +1,23 @@
+//! The key from which roles without a password get the salt that a client is shown. If it changed with the node or its start, as no
+//! real salt does, a stranger could tell which roles there are.
+
+use crate::catalog::store::system_key;
+use crate::{Result, SqlError, SqlState, txn_error};
+use std::sync::Arc;
+use txn::{TxnDb, TxnOptions};
+
+const ROW: &str = "mock-secret";
+
+/// Made at its first use. For the beginning of a lease, when nobody else asks.
+pub async fn mock_secret(db: &Arc<TxnDb>) -> Result<[u8; 32]> {
+    let key = system_key(ROW);
+    if let Some(row) = db.view(db.snapshot_ts()).get(&key).await.map_err(txn_error)? {
+        let damaged = |_| SqlError::new(SqlState::DATA_CORRUPTED, "the secret of log-ins has a wrong length");
+        return row[..].try_into().map_err(damaged);
+    }
+    let (secret, mut txn) = (rand::random::<[u8; 32]>(), db.begin(TxnOptions::default()));
+    txn.start_statement();
+    txn.insert(key, secret.to_vec().into(), 0);
+    txn.commit().await.map_err(txn_error)?;
+    Ok(secret)
+}
