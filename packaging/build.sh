@@ -1,7 +1,7 @@
 #!/bin/sh
 # Packs the binary $1 into the folder $2, for the machine that this runs on. `make package` calls it.
 #
-#   phantomdb-VERSION-linux-MACHINE.tar.gz   the stripped binary, man pages, completions, unit and configuration
+#   phantomdb-VERSION-linux-MACHINE.tar.gz   the stripped binary, man pages, completions, unit and configuration, monitoring/, licences
 #   phantomdb_VERSION_ARCHITECTURE.deb       the same, with the scripts of debian/
 #   phantomdb-VERSION-linux-MACHINE.debug    what was stripped: beside the binary it gives backtraces names and lines
 set -eu
@@ -30,6 +30,9 @@ usr/bin/phantomdb completions zsh >usr/share/zsh/site-functions/_phantomdb
 usr/bin/phantomdb completions fish >usr/share/fish/vendor_completions.d/phantomdb.fish
 usr/bin/phantomdb man-pages usr/share/man/man1
 gzip -9n usr/share/man/man1/*.1
+install -m 0644 -D -t usr/share/phantomdb/monitoring "$here/../monitoring/alerts.yaml" "$here/../monitoring/dashboard.json"
+mkdir -p usr/share/doc/phantomdb
+python3 -B "$here/notices.py" >usr/share/doc/phantomdb/THIRD-PARTY-NOTICES
 
 cp -Rl usr "$name"
 install -m 0644 -D -t "$name/share/doc/phantomdb" "$here/../LICENSE" "$here/phantomdb.service" "$here/phantomdb.toml"
@@ -47,6 +50,10 @@ install -m 0755 -t root/DEBIAN "$here/debian/postinst" "$here/debian/prerm" "$he
 # dpkg-shlibdeps wants to be in a source package.
 install -D /dev/null debian/control
 libraries=$(dpkg-shlibdeps -O root/usr/bin/phantomdb)
+# dpkg-shlibdeps looks at symbols only. Packed relocations (server/build.rs) need a loader that knows them.
+if readelf --dynamic root/usr/bin/phantomdb | grep -q '(RELR)'; then
+    libraries="$libraries, libc6 (>= 2.36)"
+fi
 sed -e "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@SIZE@/$(du -sk root | cut -f1)/" \
     -e "s/@LIBRARIES@/${libraries#shlibs:Depends=}/" \
     -e "s/@MAINTAINER@/${DEBFULLNAME:-PhantomDB maintainers} <${DEBEMAIL:-maintainers@phantomdb.invalid}>/" \

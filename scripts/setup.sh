@@ -37,6 +37,7 @@ if [ "${1:-}" = clients ]; then
 fi
 if [ "${1:-}" = package ]; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"
+    command -v python3 >/dev/null 2>&1 || missing="$missing python3"
 fi
 if [ "${1:-}" = test-package ]; then
     command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"

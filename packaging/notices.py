@@ -1,0 +1,76 @@
+"""Prints the licences and notices of the crates that are linked into phantomdb, from their own files. build.sh calls it."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+Package = dict[str, Any]
+
+ROOT = Path(__file__).resolve().parents[1]
+NOTICE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)(?!.*\.(rs|c|h|py)$)", re.IGNORECASE)
+# Folders of a crate, or of the C library in it, of which nothing is compiled.
+UNUSED = {"assets", "contrib", "examples", "programs", "tests"}
+HEAD = """\
+PhantomDB contains Rust's standard library (MIT OR Apache-2.0, copyright The Rust Project Developers) and the crates below, whose
+sources are at https://crates.io/crates/NAME/VERSION. Where a crate offers a choice of licences, all of its texts are shown.
+"""
+RULE = "=" * 100
+
+
+def output(*command: str) -> str:
+    return subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def linked() -> list[Package]:
+    """Without our own crates, and without those that only run during the build or the tests."""
+    host = output("rustc", "--print", "host-tuple").strip()
+    cargo = os.environ.get("CARGO", "cargo")
+    metadata = json.loads(output(cargo, "metadata", "--locked", "--format-version=1", f"--filter-platform={host}"))
+    packages = {package["id"]: package for package in metadata["packages"]}
+    needs = {node["id"]: node["deps"] for node in metadata["resolve"]["nodes"]}
+    waiting = [key for key in metadata["workspace_members"] if packages[key]["name"] == "phantomdb"]
+    found: set[str] = set()
+    while waiting:
+        key = waiting.pop()
+        if key not in found and not any("proc-macro" in target["kind"] for target in packages[key]["targets"]):
+            found.add(key)
+            waiting += [need["pkg"] for need in needs[key] if any(kind["kind"] is None for kind in need["dep_kinds"])]
+    others = [packages[key] for key in found.difference(metadata["workspace_members"])]
+    return sorted(others, key=lambda package: (package["name"], package["version"]))
+
+
+def texts(package: Package) -> dict[str, str]:
+    """By the place in the crate."""
+    folder = Path(package["manifest_path"]).parent
+    files = {path.relative_to(folder) for path in folder.rglob("*") if NOTICE.match(path.name) and path.is_file()}
+    files = {path for path in files if UNUSED.isdisjoint(path.parts)}
+    if package["license_file"]:
+        files.add(Path(package["license_file"]))
+    if files:
+        return {str(path): (folder / path).read_text(encoding="utf-8", errors="replace") for path in sorted(files)}
+    # That licence is the same for everybody: others name their holder in their text.
+    if "Apache-2.0" not in re.split(r"/| OR ", package["license"] or ""):
+        sys.exit(f"notices.py: {package['name']} {package['version']} ({package['license']}) has no file with its licence")
+    return {"no file of its own": (ROOT / "LICENSE").read_text(encoding="utf-8")}
+
+
+def main() -> None:
+    sys.stdout.reconfigure(encoding="utf-8")
+    users: dict[str, list[str]] = defaultdict(list)
+    print(HEAD)
+    for package in linked():
+        crate = f"{package['name']} {package['version']}"
+        print(f"{crate}: {package['license'] or 'see its text'}")
+        for place, text in texts(package).items():
+            users[text.strip("\n")].append(f"{crate} ({place})")
+    for text, crates in users.items():
+        print("", RULE, *crates, RULE, text, sep="\n")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,43 @@
+//! Link arguments that make the binary smaller. Each is used only if a program that is linked with it here runs here: a distribution's
+//! Rust may link with GNU ld, which folds nothing, and an older C library does not load packed relocations.
+
+use std::env;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+const SMALLER: [&str; 2] = [
+    // Functions with the same code become one; data is not folded. Rust promises functions no addresses of their own, and so the
+    // level `safe`, for want of tables that rustc does not write, folds none of them. A backtrace may name a function's twin.
+    "-Wl,--icf=all",
+    // A bit instead of 24 bytes for each pointer in the program's data. It needs glibc 2.36: `packaging/build.sh` says so.
+    "-Wl,-z,pack-relative-relocs",
+];
+
+fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
+    let variable = |name| env::var(name).expect("cargo sets it");
+    if variable("TARGET") != variable("HOST") || !variable("TARGET").ends_with("-linux-gnu") {
+        return;
+    }
+    let folder = PathBuf::from(variable("OUT_DIR"));
+    for argument in SMALLER.into_iter().filter(|argument| works(argument, &folder)) {
+        println!("cargo::rustc-link-arg-bins={argument}");
+    }
+}
+
+/// Links as cargo will link the binary.
+fn works(argument: &str, folder: &Path) -> bool {
+    let (source, program) = (folder.join("probe.rs"), folder.join("probe"));
+    std::fs::write(&source, "fn main() {}").expect("the folder is this script's");
+    let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
+    let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
+    rustc.args(flags.split('\x1f').filter(|flag| !flag.is_empty()));
+    rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
+    rustc.arg("-Clink-arg=-Wl,--fatal-warnings").arg(format!("-Clink-arg={argument}"));
+    rustc.arg(source).arg("-o").arg(&program);
+    succeeds(&mut rustc) && succeeds(&mut Command::new(program))
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.stderr(Stdio::null()).status().is_ok_and(|status| status.success())
+}
