@@ -156,7 +156,7 @@ impl Origins {
             None => values.custom.contains_key(name),
         };
         if has(&self.base) || has(&self.layers.session) || has(&self.layers.local) {
-            Some("session").filter(|_| self.defaults.layers().into_iter().any(has))
+            self.defaults.layers().into_iter().any(has).then_some("session")
         } else if has(&self.defaults.stored) {
             Some("configuration file")
         } else {
