@@ -3,8 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-/// The longest time of each bucket: from a disk with a cache to one that hangs.
-pub const BOUNDS: [Duration; 16] = [
+/// The longest time of each bucket: from a read by key to a report, or a disk that hangs.
+pub const BOUNDS: [Duration; 19] = [
+    Duration::from_micros(25),
+    Duration::from_micros(50),
     Duration::from_micros(100),
     Duration::from_micros(250),
     Duration::from_micros(500),
@@ -21,7 +23,13 @@ pub const BOUNDS: [Duration; 16] = [
     Duration::from_millis(2_500),
     Duration::from_secs(5),
     Duration::from_secs(10),
+    Duration::from_secs(60),
 ];
+
+/// Where a time is counted.
+pub fn bucket(time: Duration) -> usize {
+    BOUNDS.iter().take_while(|bound| **bound < time).count()
+}
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -40,7 +48,7 @@ pub struct Latencies {
 
 impl Histogram {
     pub fn record(&self, time: Duration) {
-        self.counts[BOUNDS.partition_point(|bound| *bound < time)].fetch_add(1, Relaxed);
+        self.counts[bucket(time)].fetch_add(1, Relaxed);
         self.nanos.fetch_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX), Relaxed);
     }
 
@@ -57,9 +65,9 @@ mod tests {
     #[test]
     fn a_bound_belongs_to_its_bucket() {
         let histogram = Histogram::default();
-        [0, 100, 101, 10_000_001].into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
+        [0, 25, 26, 60_000_001].into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
         let Latencies { counts, sum } = histogram.read();
         assert_eq!((counts[0], counts[1], counts[BOUNDS.len()]), (2, 1, 1));
-        assert_eq!(sum, Duration::from_micros(10_000_202));
+        assert_eq!(sum, Duration::from_micros(60_000_052));
     }
 }

@@ -37,7 +37,7 @@ pub use secret::mock_secret;
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
 pub use system::SystemSettings;
-pub use usage::{Latencies, LatencyCounts, Usage};
+pub use usage::{StatementTimes, Usage};
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
 use crate::catalog::CatalogStore;

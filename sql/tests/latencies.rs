@@ -14,8 +14,8 @@ async fn every_statement_is_in_it_once_and_a_slow_one_among_the_slow() {
     client.rows("select pg_sleep(0.06)").await;
 
     let read = node.usage.latencies.read();
-    assert_eq!(read.count, 5);
-    let fast = read.buckets.iter().filter(|(bound, _)| *bound < Duration::from_millis(60));
-    assert!(fast.map(|(_, count)| count).sum::<u64>() < 5, "{read:?}");
+    assert_eq!(read.counts.iter().sum::<u64>(), 5);
+    let slow = &read.counts[cluster::latency::bucket(Duration::from_millis(60))..];
+    assert!(slow.iter().sum::<u64>() >= 1, "{read:?}");
     assert!(read.sum >= Duration::from_millis(60), "{read:?}");
 }

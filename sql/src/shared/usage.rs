@@ -11,7 +11,7 @@ mod statements;
 mod striped;
 
 pub(crate) use database::{DatabaseCount, DatabaseUsage};
-pub use latencies::{Latencies, LatencyCounts};
+pub use latencies::StatementTimes;
 pub(crate) use relation::{RelationCount, RelationKind, RelationUsage};
 pub(crate) use statements::{StatementKey, StatementUsage, Statements, Times};
 
@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// See the module. One per node.
 #[derive(Default)]
 pub struct Usage {
-    pub latencies: Latencies,
+    pub latencies: StatementTimes,
     pub(crate) statements: Statements,
     databases: Mutex<FxHashMap<Oid, Arc<DatabaseUsage>>>,
 }
