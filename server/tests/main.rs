@@ -11,6 +11,7 @@ mod past;
 mod plans;
 mod process;
 mod reference;
+mod restore;
 mod sagas;
 mod schema_change;
 mod secure;

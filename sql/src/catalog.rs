@@ -86,6 +86,13 @@ pub struct CatalogSnapshot {
 }
 
 impl CatalogSnapshot {
+    /// The catalog of a database with these objects, the shared ones among them.
+    pub(crate) fn of(database: Oid, objects: impl Iterator<Item = Descriptor>) -> CatalogSnapshot {
+        let mut snapshot = CatalogSnapshot { database, ..Default::default() };
+        objects.for_each(|object| snapshot.put(object));
+        snapshot
+    }
+
     /// The casts that users have made.
     pub fn casts(&self) -> &[UserCast] {
         match self.get(self.database).map(|found| &**found) {

@@ -13,7 +13,8 @@
 //!   values for them; `stored`:
 //!   expressions kept as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
-//! - `template`: copies of databases; `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
+//! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
+//! - `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
 
 mod aggregate;
 mod alter;
@@ -30,6 +31,7 @@ mod create_as;
 mod database;
 mod dependency;
 mod drop;
+mod duplicate;
 mod exclusion;
 mod extension;
 mod fill;
@@ -49,6 +51,7 @@ mod range;
 mod rename;
 mod renamed_type;
 mod respell;
+mod restore;
 mod retype;
 mod rewrite;
 mod role;
@@ -71,6 +74,7 @@ mod view;
 mod volatility;
 
 pub(crate) use database::is_template;
+pub(crate) use restore::database_scope;
 pub(crate) use schema::create_own as create_own_schema;
 pub(crate) use statement::run;
 pub(crate) use temporary::{at_commit, discard as discard_temporary};

@@ -14,12 +14,15 @@
 //! each index, and at the end it takes the table's place. A row that has no next version ends the job (`successor`).
 //!
 //! A job that fails removes what it has built. One whose session ends, or whose node stops, goes on by itself: `Jobs` finds a
-//! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then.
+//! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`steer`).
 
 mod backfill;
 mod build;
 mod publish;
+mod steer;
 mod successor;
+
+pub(crate) use steer::steer;
 
 pub(crate) use build::run;
 pub(crate) use publish::give_up;

@@ -166,6 +166,7 @@ impl SqlNode {
             catalog: self.catalog.clone(),
             system: self.system.clone(),
             cluster: self.options.cluster.clone(),
+            backups: self.options.backups.clone(),
         }
     }
 
@@ -173,6 +174,16 @@ impl SqlNode {
     pub async fn next_oid(&self) -> Result<Oid> {
         let value = self.oids.next(&self.db).await?;
         u32::try_from(value).map(Oid).map_err(|_| SqlError::internal("object identifiers are used up"))
+    }
+
+    /// Takes a row of another cluster's counters: the OIDs and row ids that it has given are not given here from now on.
+    pub(crate) async fn count_beyond(&self, key: &[u8], row: &[u8]) -> Result<()> {
+        for counter in [&self.oids, &self.row_ids] {
+            if counter.key()? == key {
+                counter.skip_to(&self.db, counter::decode(row)?).await?;
+            }
+        }
+        Ok(())
     }
 
     /// A number that no start of a node had before.

@@ -8,13 +8,14 @@
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
-//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `cluster`.
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `deparse`, `expression` and `query`: definitions as SQL text.
 
 mod activity;
 mod aggregate;
 mod attribute;
+mod backups;
 pub(crate) mod cast;
 mod cluster;
 pub(crate) mod collation;

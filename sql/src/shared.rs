@@ -4,10 +4,12 @@
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
 //! - `usage`: what they have done, counted.
-//! - `cluster`: the other nodes. `configured`: this one's configuration. `backups`: copies elsewhere.
+//! - `cluster`: the other nodes. `configured`: this one's configuration.
+//! - `backups`: copies elsewhere, and `backup_words` for them in SQL.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the one of log-ins.
 
 pub mod activity;
+pub(crate) mod backup_words;
 pub mod backups;
 mod cluster;
 mod configured;
@@ -54,6 +56,7 @@ pub struct NodeView {
     pub(crate) catalog: Arc<CatalogStore>,
     pub system: Arc<SystemSettings>,
     pub cluster: Arc<dyn Cluster>,
+    pub backups: backups::MaybeBackups,
 }
 
 impl std::fmt::Debug for NodeView {

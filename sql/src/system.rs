@@ -7,7 +7,7 @@
 //! - `privileges`: `has_…_privilege`, `pg_has_role`. `acl`: values of `aclitem`.
 //! - `objects`, `identify`: objects by their OIDs. `properties`: what indexes can do. `standard`: those of
 //!   `information_schema`.
-//! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `job`: jobs.
+//! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
 //! - `sets`: those that return rows. `usage`: counters of statements and tables.
 
 mod acl;
@@ -15,12 +15,12 @@ mod backend;
 mod context;
 mod definitions;
 mod identify;
-mod job;
 mod lock;
 mod lookup;
 mod objects;
 mod privileges;
 mod properties;
+mod saga;
 mod server;
 mod session;
 mod sets;

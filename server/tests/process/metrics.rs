@@ -41,7 +41,11 @@ async fn commits_clients_and_files_are_counted() {
     }
     let after = server.page("/metrics");
     let grown = |name: &str| sample(&after, name) - sample(&before, name);
-    for histogram in ["phantomdb_txn_commit_duration_seconds", "phantomdb_log_sync_duration_seconds"] {
+    for histogram in [
+        "phantomdb_sql_statement_duration_seconds",
+        "phantomdb_txn_commit_duration_seconds",
+        "phantomdb_log_sync_duration_seconds",
+    ] {
         assert!(grown(&format!("{histogram}_count")) >= 20.0, "{after}");
         assert!(grown(&format!("{histogram}_sum")) > 0.0, "{after}");
     }

@@ -25,6 +25,7 @@ const ROWS: &[(&str, &[Panel])] = &[
                     ("txn_conflicts_total", "conflicts"),
                 ],
             ),
+            Panel("Time of a statement", "s", &[("sql_statement_duration_seconds", "")]),
             Panel("Time of a commit", "s", &[("txn_commit_duration_seconds", "")]),
             Panel("Errors", "ops", &[("sql_errors_total", "{{sqlstate}}")]),
             Panel(

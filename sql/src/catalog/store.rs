@@ -235,12 +235,9 @@ fn assemble(mut by_database: HashMap<Oid, Vec<Descriptor>>, version: Ts) -> Hash
         .collect::<Vec<_>>()
         .into_iter()
         .map(|database| {
-            let mut snapshot = CatalogSnapshot { database, version, ..Default::default() };
             let own = by_database.remove(&database).unwrap_or_default();
-            for descriptor in shared.iter().cloned().chain(own) {
-                snapshot.put(descriptor);
-            }
-            (database, snapshot)
+            let snapshot = CatalogSnapshot::of(database, shared.iter().cloned().chain(own));
+            (database, CatalogSnapshot { version, ..snapshot })
         })
         .collect()
 }
@@ -419,6 +416,23 @@ pub fn read_abandoned(key: &[u8], row: &[u8]) -> storage::Result<Span> {
 /// All keys of the catalog itself.
 pub fn catalog_span() -> Span {
     prefix_span(&table_prefix(DESCRIPTORS, 0))
+}
+
+/// The descriptors of one database; of `Oid::NONE`: the shared ones.
+pub(crate) fn descriptors_span(database: Oid) -> Span {
+    let mut key = KeyWriter::table(DESCRIPTORS, 0);
+    key.push_u32(database.0, ColumnOrder::KEY);
+    prefix_span(&key.finish())
+}
+
+/// The rows of all counters.
+pub(crate) fn counters_span() -> Span {
+    prefix_span(&table_prefix(COUNTERS, 0))
+}
+
+/// The counts of all sequences that are not temporary.
+pub(crate) fn sequences_span() -> Span {
+    prefix_span(&table_prefix(SEQUENCES, 0))
 }
 
 /// Buffers a new object: its row and its name.

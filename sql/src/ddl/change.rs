@@ -22,6 +22,11 @@ pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor)
     if let Some(own) = descriptor.acl_mut() {
         *own = acl;
     }
+    add(cx, descriptor).await
+}
+
+/// As `create`, with the privileges that it has.
+pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name).await?;

@@ -152,7 +152,11 @@ fn action(action: Option<AstAction>) -> ReferentialAction {
 }
 
 /// The unique index whose columns are exactly these, in any order; 55000 when there are only deferrable ones.
-fn unique_index(cx: &ExecContext<'_>, parent: &TableDescriptor, columns: &[i16]) -> Result<Option<Oid>> {
+pub(super) fn unique_index(
+    cx: &ExecContext<'_>,
+    parent: &TableDescriptor,
+    columns: &[i16],
+) -> Result<Option<Oid>> {
     let same = |index: &&IndexDescriptor| {
         index.unique
             && index.is_valid()
@@ -169,7 +173,7 @@ fn unique_index(cx: &ExecContext<'_>, parent: &TableDescriptor, columns: &[i16])
 }
 
 /// A look-up encodes values of the one column as the other's: 42804 where no value can be equal.
-fn refuse_other_types(
+pub(super) fn refuse_other_types(
     cx: &ExecContext<'_>,
     name: &str,
     (child, columns): (&TableDescriptor, &[i16]),

@@ -9,7 +9,7 @@ use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 use std::sync::Arc;
 
 /// Bytes of an identifier that count (NAMEDATALEN - 1).
-const LONGEST: usize = 63;
+pub(super) const LONGEST: usize = 63;
 
 /// An identifier as PostgreSQL reads it: folded unless quoted, cut to 63 bytes.
 pub(super) fn fold(ident: &Ident) -> String {

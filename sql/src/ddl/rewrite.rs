@@ -85,7 +85,7 @@ pub(super) async fn rewrite_rows(
 }
 
 /// `eval`: for the expressions of indexes.
-async fn write_row(
+pub(super) async fn write_row(
     cx: &ExecContext<'_>,
     filler: &mut Filler,
     codec: &TableCodec,

@@ -6,8 +6,8 @@ use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
     aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension, function,
-    grant, index, large_object, policy, range, routine, schema, sequence, setting, statistics, table,
-    trigger, truncate, view,
+    grant, index, large_object, policy, range, restore, routine, schema, sequence, setting, statistics,
+    table, trigger, truncate, view,
 };
 use crate::exec::access::ExecContext;
 use crate::parse::access::AccessStatement;
@@ -86,6 +86,7 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::CreateDatabase { name, owner, options } => {
             database::create(name, owner.as_ref(), options, cx).await?
         }
+        Definition::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         Definition::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
         Definition::CreateTableAs(create) => return create_as::create(create, cx).await,
         Definition::CreateSequence { name, temporary, if_not_exists, options } => {

@@ -11,7 +11,7 @@ use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
-use crate::{Oid, Result, SqlError, SqlState, kernels, plpgsql, saga};
+use crate::{Oid, Result, SqlError, SqlState, jobs, kernels, plpgsql, saga};
 use std::sync::Arc;
 
 pub(super) async fn run(
@@ -47,6 +47,9 @@ pub(crate) async fn call_function(
     }
     if function.is_of_large_objects() {
         return Box::pin(large_object::call(function, args, cx)).await.map(|answer| vec![answer]);
+    }
+    if function.steers_jobs() {
+        return Box::pin(jobs::steer(function, &args, cx)).await.map(|answer| vec![answer]);
     }
     if function < Oid::FIRST_USER {
         return saga::call_function(function, args, cx).await.map(|answer| vec![answer]);

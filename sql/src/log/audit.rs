@@ -61,6 +61,12 @@ impl Entry {
             outcome: Outcome::Failed(None),
         })
     }
+
+    /// Writes the line of a statement that no transaction takes back.
+    pub(crate) fn end<T>(mut self, command: &str, ran: &Result<T>) {
+        self.command = ran.is_ok().then(|| command.to_owned());
+        self.outcome = Outcome::of_commit(ran);
+    }
 }
 
 impl Drop for Entry {

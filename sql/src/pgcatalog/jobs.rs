@@ -20,7 +20,7 @@ fn database_name(cx: &CatalogCx<'_>, database: Oid) -> Datum {
     optional(cx.catalog.get(database).map(|database| database.name()))
 }
 
-fn number(count: impl TryInto<i64>) -> Datum {
+pub(super) fn number(count: impl TryInto<i64>) -> Datum {
     Datum::Int8(count.try_into().unwrap_or(i64::MAX))
 }
 
@@ -59,7 +59,7 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
         ];
         named(view, &known)
     };
-    Ok(all(cx).iter().map(row).collect())
+    Ok(all(cx).iter().map(row).chain(super::backups::jobs(view, cx)).collect())
 }
 
 /// Rows count where PostgreSQL counts blocks, too: there are none here.

@@ -2,7 +2,7 @@
 
 use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
-    CatalogCx, activity, aggregate, attribute, cast, cluster, collation, column_statistics, comment,
+    CatalogCx, activity, aggregate, attribute, backups, cast, cluster, collation, column_statistics, comment,
     constraint, database, depend, extension, index, jobs, locks, partition, policy, relation, role, routine,
     sequence, settings, statistics, trigger, types, views,
 };
@@ -41,6 +41,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_authid", Source::Computed(role::authid)),
     ("pg_available_extension_versions", Source::Shared(extension::available)),
     ("pg_available_extensions", Source::Shared(extension::available)),
+    ("pg_backup_schedules", Source::Shared(backups::schedules)),
     ("pg_cast", Source::Computed(cast::rows)),
     ("pg_class", Source::Keyed(relation::rows, 0)),
     ("pg_collation", Source::Computed(collation::rows)),
@@ -120,6 +121,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_stat_database_conflicts", Source::Shared(statistics::of_databases)),
     ("pg_stat_gssapi", Source::Computed(activity::gssapi)),
     ("pg_stat_progress_analyze", Source::Empty),
+    ("pg_stat_progress_backup", Source::Shared(backups::progress)),
     ("pg_stat_progress_basebackup", Source::Empty),
     ("pg_stat_progress_cluster", Source::Empty),
     ("pg_stat_progress_copy", Source::Empty),

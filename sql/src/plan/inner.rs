@@ -103,9 +103,7 @@ pub(crate) fn plan_inner(
     let setting = as_call(&given)?;
     let is_set = setting.is_some();
     let statement = setting.unwrap_or(given);
-    let alters_system =
-        matches!(&statement.body, Body::Session(it) if matches!(**it, SessionStatement::AlterSystem(_)));
-    if let Some(what) = runs_alone(&statement).or(alters_system.then_some("ALTER SYSTEM")) {
+    if let Some(what) = runs_alone(&statement) {
         let message = format!("{what} cannot be executed from a function");
         return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
     }

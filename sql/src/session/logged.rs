@@ -34,7 +34,7 @@ impl Session {
             Body::Copy(copy) if copy.from => Statements::Mod,
             Body::Explain(explain) if explain.analyze => self.least_to_log(&explain.statement),
             Body::Session(session) => match &**session {
-                SessionStatement::AlterSystem(_) => Statements::Ddl,
+                SessionStatement::AlterSystem(_) | SessionStatement::Backup(_) => Statements::Ddl,
                 SessionStatement::Prepare { statement, .. } => self.least_to_log(statement),
                 SessionStatement::Execute { name, .. } => {
                     // Parse can prepare an EXECUTE, even one of itself: only what can run is looked at.

@@ -12,8 +12,8 @@ use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
 use crate::parse::{Body, Isolation, SessionStatement, Statement, TransactionModes};
 use crate::shared::Phase;
+use crate::shared::backup_words::ts_of;
 use crate::types::Datum;
-use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use storage::Ts;
@@ -158,8 +158,7 @@ impl Session {
             let message = "AS OF SYSTEM TIME must be a time, not null";
             return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         };
-        let millis = micros.saturating_add(UNIX_EPOCH_MICROS) / 1000;
-        Ok(Ts::from_millis(u64::try_from(millis).unwrap_or_default().min(Ts::MAX.millis())))
+        Ok(ts_of(micros))
     }
 
     /// SET TRANSACTION SNAPSHOT.

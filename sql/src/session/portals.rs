@@ -117,7 +117,9 @@ impl Portal {
                 match self.prepared.statement.as_ref().map(|statement| &statement.body) {
                     Some(Body::Session(statement)) => !matches!(
                         **statement,
-                        SessionStatement::Execute { .. } | SessionStatement::Fetch { .. }
+                        SessionStatement::Execute { .. }
+                            | SessionStatement::Fetch { .. }
+                            | SessionStatement::Backup(_)
                     ),
                     _ => false,
                 }

@@ -1,10 +1,11 @@
 //! The statements that a session answers itself.
 //!
 //! `utility` sends each one to its family: `block` (transactions), `setting`, `prepared` (PREPARE and
-//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `analyze`, `system` (ALTER SYSTEM); the few
+//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `analyze`, `backup`, `system` (ALTER SYSTEM); the few
 //! that stand alone are here.
 
 mod analyze;
+mod backup;
 mod block;
 mod fetch;
 mod notify;
@@ -20,6 +21,7 @@ use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
+use crate::parse::backup::BackupStatement;
 use crate::parse::{Body, Discard, Right, SessionStatement, Statement};
 use crate::privilege::Object;
 use crate::privilege::member::{CHECKPOINT, has_rights_of};
@@ -54,6 +56,7 @@ impl Session {
             SessionStatement::Show { name: None } => {
                 Some(Arc::from(vec![column("name"), column("setting"), column("description")]))
             }
+            SessionStatement::Backup(BackupStatement::Take { .. }) => Some(backup::columns()),
             SessionStatement::Execute { name, .. } => {
                 self.statements.get(name).ok().and_then(|prepared| prepared.columns.clone())
             }
@@ -120,6 +123,7 @@ impl Session {
                 Box::pin(self.lock_tables(lock)).await?;
                 done("LOCK TABLE")
             }
+            SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
             // The raft log is durable at every commit: there is nothing to wait for.
             SessionStatement::Checkpoint => self.checkpoint(),
             SessionStatement::Vacuum { vacuum, analyze, tables } => {

@@ -52,6 +52,21 @@ impl Counter {
         }
     }
 
+    pub(crate) fn key(&self) -> Result<Vec<u8>> {
+        counter_key(self.name)
+    }
+
+    /// From now on no value is below `least`.
+    pub(crate) async fn skip_to(&self, db: &Arc<TxnDb>, least: u64) -> Result<()> {
+        let _alone = self.reserving.lock().await;
+        let block = self.block.load_full();
+        if block.next.load(Relaxed).min(block.end) < least {
+            let first = reserve(db, self.name, least.max(self.start), FIRST_BLOCK).await?;
+            self.block.store(Arc::new(Block { next: AtomicU64::new(first), end: first + FIRST_BLOCK }));
+        }
+        Ok(())
+    }
+
     fn take(&self) -> Option<u64> {
         let block = self.block.load();
         let value = block.next.fetch_add(1, Relaxed);
@@ -59,17 +74,21 @@ impl Counter {
     }
 }
 
-/// Moves a counter's row forward by `count`; the first value of the block.
+/// The next free value, from a counter's row.
+pub(crate) fn decode(row: &[u8]) -> Result<u64> {
+    row.first_chunk()
+        .map(|bytes| u64::from_le_bytes(*bytes))
+        .ok_or_else(|| SqlError::internal("malformed counter"))
+}
+
+/// Moves a counter's row forward by `count`; the first value of the block, which is `start` at least.
 pub(crate) async fn reserve(db: &Arc<TxnDb>, name: &str, start: u64, count: u64) -> Result<u64> {
     let key = txn::Key::from(counter_key(name)?);
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();
     let locked = txn.lock_row(&key, LockMode::Update, WaitPolicy::Wait { timeout: None }).await;
     let next = match &locked.map_err(txn_error)?.newest {
-        Some(value) => value
-            .first_chunk()
-            .map(|bytes| u64::from_le_bytes(*bytes))
-            .ok_or_else(|| SqlError::internal("malformed counter"))?,
+        Some(value) => decode(value)?.max(start),
         None => start,
     };
     txn.put(key, (next + count).to_le_bytes().to_vec().into());

@@ -31,7 +31,7 @@ pub struct SequenceState {
 
 impl SequenceState {
     /// Before the first `nextval`, or since the sequence was altered.
-    fn initial(sequence: &SequenceDescriptor) -> SequenceState {
+    pub(crate) fn initial(sequence: &SequenceDescriptor) -> SequenceState {
         match sequence.position {
             Some(position) => SequenceState { last: position.last, called: position.called },
             None => SequenceState { last: sequence.start, called: false },

@@ -1,8 +1,8 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, job, lock, objects, privileges,
-    properties, server, session, sets, size, standard, transaction, usage, visibility,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, privileges, properties,
+    saga, server, session, sets, size, standard, transaction, usage, visibility,
 };
 use crate::Oid;
 use crate::kernels::by_oid;
@@ -13,7 +13,7 @@ const FAMILIES: &[Table] = &[
     acl::TABLE,
     backend::TABLE,
     definitions::TABLE,
-    job::TABLE,
+    saga::TABLE,
     lock::TABLE,
     objects::TABLE,
     privileges::TABLE,

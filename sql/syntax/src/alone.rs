@@ -1,7 +1,8 @@
 //! Statements that cannot run inside of a transaction block, and those that may end one.
 
+use crate::backup::{Restore, Restored};
 use crate::definition::{ObjectKind, Reindexed};
-use crate::{Body, Definition, Statement};
+use crate::{Body, Definition, SessionStatement, Statement};
 use sqlparser::ast::Statement as Ast;
 
 /// Whether a statement is a body that may end transactions, or call a procedure that does.
@@ -12,7 +13,7 @@ pub fn may_end(statement: &Statement) -> bool {
     words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))
 }
 
-/// The name of a statement that PostgreSQL runs outside of transaction blocks only.
+/// The name of a statement that runs outside of transaction blocks only.
 pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
     match &statement.body {
         Body::Ddl(ast) => match &**ast {
@@ -21,6 +22,7 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
         },
         Body::Definition(definition) => match &**definition {
             Definition::CreateDatabase { .. } => Some("CREATE DATABASE"),
+            Definition::Restore(Restore { what: Restored::Database { .. }, .. }) => Some("RESTORE DATABASE"),
             Definition::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
             Definition::Cluster { table: None, .. } => Some("CLUSTER"),
             Definition::Drop { concurrently: true, .. } => Some("DROP INDEX CONCURRENTLY"),
@@ -28,6 +30,11 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
             Definition::Reindex { what: Reindexed::Database, .. } => Some("REINDEX DATABASE"),
             Definition::Reindex { what: Reindexed::System, .. } => Some("REINDEX SYSTEM"),
             Definition::Reindex { concurrently: true, .. } => Some("REINDEX CONCURRENTLY"),
+            _ => None,
+        },
+        Body::Session(session) => match &**session {
+            SessionStatement::Backup(backup) => Some(backup.tag()),
+            SessionStatement::AlterSystem(_) => Some("ALTER SYSTEM"),
             _ => None,
         },
         _ => None,

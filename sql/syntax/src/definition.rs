@@ -48,6 +48,7 @@ pub enum Definition {
         owner: Option<RoleName>,
         options: Vec<(String, String)>,
     },
+    Restore(super::backup::Restore),
     CreateView(CreateView),
     CreateTableAs(CreateTableAs),
     CreateSequence {

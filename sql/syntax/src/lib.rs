@@ -8,7 +8,7 @@
 //! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE.
 //! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
-//! - `session`, `explain`, `copy`, `access`, `definition`: the statements read by hand, over a `cursor`.
+//! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
 //! - `secrets`: statements as a log may show them. `normal`: statements without their constants.
 //! - `words`: the small enums that statements and the catalog have in common.
@@ -18,6 +18,7 @@
 
 pub mod access;
 pub mod alone;
+pub mod backup;
 mod conflict;
 mod copy;
 mod cursor;
@@ -205,6 +206,7 @@ pub enum SessionStatement {
         payload: String,
     },
     LockTable(LockTable),
+    Backup(backup::BackupStatement),
     /// CHECKPOINT, VACUUM, ANALYZE, …: accepted where they can do what they say.
     Checkpoint,
     Vacuum {

@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, copy, definition, explain, past, place, session};
+use super::{Body, Statement, access, backup, copy, definition, explain, past, place, session};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -120,6 +120,9 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
 fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Body> {
     place::take(&mut tokens)?;
     let mut cursor = Cursor::new(text, &tokens, end);
+    if let Some(body) = backup::backup(&mut cursor)? {
+        return Ok(body);
+    }
     match cursor.word() {
         Some("explain") if cursor.word_at(1) == Some("saga") => {
             return definition::saga::explain(&mut cursor);

@@ -44,6 +44,16 @@ impl Oid {
             || Oid::QUERYING.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self.is_of_large_objects()
+            || self.steers_jobs()
+    }
+
+    pub const PG_CANCEL_JOB: Oid = Oid(15_010);
+    pub const PG_PAUSE_JOB: Oid = Oid(15_011);
+    pub const PG_RESUME_JOB: Oid = Oid(15_012);
+
+    /// Whether a function of that OID tells a job what to do; it may have to write that down.
+    pub fn steers_jobs(self) -> bool {
+        matches!(self, Oid::PG_CANCEL_JOB | Oid::PG_PAUSE_JOB | Oid::PG_RESUME_JOB)
     }
 
     /// `pg_sequence_last_value(regclass)`, which reads the store.

@@ -72,3 +72,27 @@ async fn alter_system_has_its_line() {
         ]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_and_restores_have_their_lines() {
+    let (server, _dir) = start(&["--insecure"]);
+    let (client, shelf) = (server.client().await, tempfile::tempdir().unwrap());
+    for statement in [
+        "CREATE TABLE a ()",
+        "BACKUP CLUSTER TO '$'",
+        "BACKUP DATABASE b TO '$'",
+        "BEGIN; RESTORE TABLE a AS b FROM '$'; ROLLBACK",
+        "DROP BACKUP SCHEDULE IF EXISTS s; SELECT 1 / 0",
+    ] {
+        drop(client.batch_execute(&statement.replace('$', shelf.path().to_str().unwrap())).await);
+    }
+    assert_eq!(
+        of_target(&all_lines(&server, &client).await, "audit", &["command", "outcome", "sqlstate"])[1..],
+        [
+            "BACKUP | committed | -",
+            "- | failed | 3D000",
+            "RESTORE TABLE | rolled back | -",
+            "DROP BACKUP SCHEDULE | committed | -",
+        ]
+    );
+}

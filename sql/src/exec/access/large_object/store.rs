@@ -42,14 +42,14 @@ impl LargeObject {
         Object { kind: ObjectKind::LargeObject, owner: self.owner, acl: self.acl.as_deref() }
     }
 
-    fn encode(&self) -> Result<Vec<u8>> {
+    pub(crate) fn encode(&self) -> Result<Vec<u8>> {
         let mut value = vec![FORMAT];
         serde_json::to_writer(&mut value, self)
             .map_err(|e| SqlError::internal(format!("large object: {e}")))?;
         Ok(value)
     }
 
-    fn decode(value: &[u8]) -> Result<LargeObject> {
+    pub(crate) fn decode(value: &[u8]) -> Result<LargeObject> {
         match value.split_first() {
             Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string())),
             _ => Err(damaged("unknown format")),

@@ -1,0 +1,101 @@
+//! BACKUP, RESTORE and schedules in SQL (`docs/restore.md`).
+
+mod database;
+mod schedules;
+mod statements;
+mod table;
+
+use crate::support::{ask, options, start};
+use parking_lot::Mutex;
+use server::start::Server;
+use std::sync::Arc;
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio_postgres::{AsyncMessage, Client, NoTls};
+
+/// A cluster of one node.
+struct Site {
+    server: Server,
+    _dir: TempDir,
+}
+
+/// A folder for backups.
+struct Shelf(TempDir);
+
+/// A client that keeps its notices.
+struct Session {
+    client: Client,
+    notices: Arc<Mutex<Vec<String>>>,
+}
+
+impl Site {
+    /// With a session of `postgres`.
+    async fn start() -> (Site, Session) {
+        let dir = tempfile::tempdir().unwrap();
+        let site = Site { server: start(options(dir.path())).await, _dir: dir };
+        let session = site.session("postgres").await;
+        (site, session)
+    }
+
+    async fn session(&self, database: &str) -> Session {
+        let login =
+            format!("host=127.0.0.1 port={} user=postgres dbname={database}", self.server.sql_addr.port());
+        let (client, mut connection) = tokio_postgres::connect(&login, NoTls).await.unwrap();
+        let notices = Arc::new(Mutex::new(vec![]));
+        let heard = notices.clone();
+        tokio::spawn(async move {
+            while let Some(Ok(message)) = std::future::poll_fn(|cx| connection.poll_message(cx)).await {
+                if let AsyncMessage::Notice(notice) = message {
+                    heard.lock().push(notice.message().to_owned());
+                }
+            }
+        });
+        Session { client, notices }
+    }
+
+    async fn stop(self) {
+        self.server.shutdown().await.unwrap();
+    }
+}
+
+impl Shelf {
+    fn new() -> Shelf {
+        Shelf(tempfile::tempdir().unwrap())
+    }
+}
+
+/// As a literal.
+impl std::fmt::Display for Shelf {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "'{}'", self.0.path().display())
+    }
+}
+
+impl Session {
+    /// The rows, with blanks between them.
+    async fn rows(&self, sql: &str) -> String {
+        ask(&self.client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
+    }
+
+    /// Runs statements; their notices.
+    async fn run(&self, sql: &str) -> Vec<String> {
+        self.notices.lock().clear();
+        self.rows(sql).await;
+        std::mem::take(&mut *self.notices.lock())
+    }
+
+    /// `error` is how SQLSTATE and message begin.
+    async fn refuses(&self, sql: &str, error: &str) {
+        let answer = ask(&self.client, sql).await;
+        assert!(answer.as_ref().is_err_and(|found| found.starts_with(error)), "{sql}: {answer:?}");
+    }
+
+    async fn until(&self, condition: &str) {
+        let holds = async {
+            while self.rows(condition).await != "t" {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(120), holds).await.expect(condition);
+    }
+}

@@ -1,0 +1,80 @@
+//! BACKUP, and what all the statements refuse.
+
+use super::{Shelf, Site};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_answers_one_row_by_both_protocols() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    db.run("create table t (a int primary key); insert into t select generate_series(1, 500)").await;
+    let full = db.rows(&format!("backup database postgres to {shelf}")).await;
+    let full: Vec<&str> = full.split('|').collect();
+    assert_eq!((full.len(), full[1]), (5, "full"));
+    assert!(full[3].parse::<i64>().unwrap() > 500);
+
+    db.run("delete from t where a > 490").await;
+    let again = format!("backup database postgres to {shelf} with (incremental)");
+    let row = db.client.query_one(&again, &[]).await.unwrap();
+    let names: Vec<&str> = row.columns().iter().map(|column| column.name()).collect();
+    assert_eq!(names, ["backup", "kind", "taken_at", "entries", "bytes"]);
+    assert_eq!(row.get::<_, &str>("kind"), "incremental");
+    assert!(row.get::<_, i64>("entries") < 100);
+
+    db.client.execute(&format!("restore table t as newest from {shelf}"), &[]).await.unwrap();
+    db.run(&format!("restore table t as oldest from {shelf} with (backup = '{}')", full[0])).await;
+    assert_eq!(
+        db.rows("select (select count(*) from oldest), (select count(*) from newest)").await,
+        "500|490"
+    );
+    assert_eq!(db.rows("select count(*) from pg_stat_progress_backup").await, "0");
+    site.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bad_statements_are_refused() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    db.run("create table t (a int); create view v as table t; create database other").await;
+    db.run(&format!("backup database postgres to {shelf}")).await;
+    for (statement, error) in [
+        ("backup to $", "42601"),
+        ("backup cluster to $ with ()", "42601"),
+        ("backup cluster to $ with (at = 'now')", "42601 option \"at\" not recognized"),
+        ("backup cluster to $ with (incremental, incremental off)", "42601 conflicting"),
+        ("backup cluster to $ with (incremental = 'perhaps')", "42601 incremental requires a Boolean"),
+        ("backup cluster to $ with (passphrase_file)", "42601 passphrase_file requires a parameter"),
+        ("backup database nowhere to $", "3D000"),
+        ("restore table a.b.c.d from $", "42601 improper qualified name"),
+        ("restore table t as a.b.c from $", "42601 improper qualified name"),
+        ("restore table t as u from $ with (at = 'teatime')", "22007"),
+        ("restore table nothing from $", "42P01 relation \"nothing\" does not exist in the backup"),
+        ("restore table v as w from $", "42809"),
+        ("restore table t from $", "42P07"),
+        ("restore table t as nowhere.t from $", "3F000"),
+        ("restore table t as pg_catalog.t from $", "42501"),
+        ("restore table t as pg_temp.t from $", "42501"),
+        ("restore database postgres from $", "42P04"),
+        ("restore database other as more from $", "22023"),
+        ("restore table t as u from $ with (at = '2001-01-01')", "22023"),
+        ("restore table t as u from $ with (backup = 'none')", "22023"),
+        ("backup cluster to 'not/absolute'", "22023"),
+        ("begin; backup cluster to $", "25001"),
+        ("begin; restore database postgres as copy from $", "25001"),
+        ("begin; create backup schedule s to $", "25001"),
+        ("begin read only; restore table t as u from $", "25006"),
+        ("do 'begin execute ''backup cluster to ''''/nowhere''''''; end'", "25001"),
+    ] {
+        db.refuses(&statement.replace('$', &shelf.to_string()), error).await;
+        db.run("rollback").await;
+    }
+    db.run("create role ann createdb; grant all on schema public to ann; set role ann").await;
+    for statement in [
+        "backup cluster to $",
+        "backup database postgres to $",
+        "restore table t as u from $",
+        "restore database postgres as copy from $",
+        "create backup schedule s to $",
+        "drop backup schedule if exists s",
+    ] {
+        db.refuses(&statement.replace('$', &shelf.to_string()), "42501 must be superuser").await;
+    }
+    site.stop().await;
+}

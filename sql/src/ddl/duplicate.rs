@@ -1,0 +1,100 @@
+//! Objects made again from an `Image`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts
+//! get a place of their own.
+
+use super::fill::Filler;
+use crate::catalog::keys::entries_prefix;
+use crate::catalog::store::insert;
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
+};
+use crate::exec::access::ExecContext;
+use crate::shared::SequenceState;
+use crate::shared::backups::{Image, ImageScan};
+use crate::{Oid, Result, txn_error};
+use futures::future::BoxFuture;
+use storage::Ts;
+use storage::engine::{Direction, Span};
+use storage::key::table_prefix;
+use txn::{KvBlock, ReadView, Scan};
+
+impl Image for ReadView {
+    fn ts(&self) -> Ts {
+        ReadView::ts(self)
+    }
+
+    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
+        Box::new(ReadView::scan(self, span, Direction::Forward))
+    }
+}
+
+impl ImageScan for Scan {
+    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
+        Box::pin(async move { Scan::next_block(self, 1024, 1 << 20, out).await.map_err(txn_error) })
+    }
+}
+
+/// The objects of a database, oldest first, without what is temporary: that belongs to a session.
+pub(super) fn lasting(catalog: &CatalogSnapshot) -> Vec<&Descriptor> {
+    let place = |object: &Descriptor| match object {
+        Descriptor::Schema(schema) => Some(schema.oid),
+        other => other.schema(),
+    };
+    let is_passing = |object: &Descriptor| place(object).is_some_and(|schema| catalog.is_temporary(schema));
+    let all = catalog.objects().map(|object| &**object);
+    let mut objects: Vec<_> =
+        all.filter(|object| object.database() == catalog.database && !is_passing(object)).collect();
+    objects.sort_unstable_by_key(|object| object.oid());
+    objects
+}
+
+/// Adds an object to a database that this transaction has made.
+pub(super) fn add_elsewhere(object: Descriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    insert(cx.txn.write(cx.node, "CREATE DATABASE")?, &object)?;
+    cx.txn.catalog_mut().put_elsewhere(object);
+    Ok(())
+}
+
+/// Copies the rows of a table, and the entries of the indexes that `catalog` has for it, to the storage of `to`.
+pub(super) async fn copy_rows(
+    image: &dyn Image,
+    (catalog, from): (&CatalogSnapshot, &TableDescriptor),
+    to: &TableDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let indexes = catalog.indexes_of(from.oid).map(|index| entries_prefix(from, index));
+    let wanted: Vec<_> = std::iter::once(table_prefix(from.storage_id, 0)).chain(indexes).collect();
+    copy_span(image, &storage_of(from), &wanted, &storage_of(to), cx).await
+}
+
+/// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise.
+pub(super) async fn copy_span(
+    image: &dyn Image,
+    from: &Span,
+    wanted: &[Vec<u8>],
+    to: &Span,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let mut filler = Filler::new(cx, vec![Oid::NONE]);
+    let mut scan = image.scan(from.clone());
+    let (mut block, mut key) = (KvBlock::default(), vec![]);
+    while scan.next_block(&mut block).await? {
+        for (old, row) in block.iter().filter(|(key, _)| wanted.iter().any(|start| key.starts_with(start))) {
+            key.clear();
+            key.extend_from_slice(&to.lo);
+            key.extend_from_slice(&old[from.lo.len()..]);
+            filler.push(0, &key, row, false);
+        }
+        filler.write_if_full(cx).await?;
+    }
+    filler.finish(cx).await
+}
+
+/// Lets a sequence count on from `state`, by itself.
+pub(super) async fn count_from(
+    sequence: &mut SequenceDescriptor,
+    SequenceState { last, called }: SequenceState,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    sequence.position = Some(SequencePosition { state: cx.node.next_oid().await?, last, called });
+    Ok(())
+}

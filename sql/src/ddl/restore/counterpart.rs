@@ -1,0 +1,164 @@
+//! What a table of the backup needs and does not bring along: the object of the same name here, if it can stand for it.
+
+use super::oids::Renumbering;
+use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TypeDefinition, schema_name};
+use crate::oid::derived;
+use crate::registry::{RangeRow, extension};
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+
+pub(super) struct Counterparts<'c> {
+    pub(super) then: &'c CatalogSnapshot,
+    pub(super) here: &'c CatalogSnapshot,
+    /// Gets each one that is found, and the types inside of types.
+    pub(super) oids: &'c mut Renumbering,
+}
+
+impl Counterparts<'_> {
+    /// Whether the OID is that of an object of the backup, not of a part of one such as a constraint.
+    pub(super) fn is_object(&self, oid: Oid) -> bool {
+        self.then.get(oid).is_some()
+            || self.then.is_row_type(oid)
+            || self.then.user_array_element(oid).is_some()
+    }
+
+    pub(super) fn find(&mut self, oid: Oid) -> Result<Oid> {
+        if oid < Oid::FIRST_USER {
+            return match extension::bringing(oid).filter(|_| !self.here.has(oid)) {
+                Some(known) => Err(no_extension(known.name)),
+                None => Ok(oid),
+            };
+        }
+        let found = match (self.then.user_array_element(oid), derived::relation_of_row_type(oid)) {
+            (Some(element), _) => {
+                let element = self.find(element)?;
+                self.here.user_array_of(element).ok_or_else(|| SqlError::internal("a type without arrays"))?
+            }
+            (None, Some(relation)) => self.row_type(relation)?,
+            (None, None) => self.object(oid)?,
+        };
+        self.oids.add(oid, found);
+        Ok(found)
+    }
+
+    fn object(&mut self, oid: Oid) -> Result<Oid> {
+        let (then, here) = (self.then, self.here);
+        let object =
+            then.get(oid).ok_or_else(|| SqlError::internal("the backup lacks an object that it names"))?;
+        let schema = object.schema().and_then(|schema| here.schema(&schema_name(then, schema)));
+        let name = object.name();
+        let found = match &**object {
+            Descriptor::Type(_) => schema.and_then(|schema| here.type_named(schema, name)),
+            Descriptor::Collation(_) => schema.and_then(|schema| here.collation_in(schema, name)),
+            Descriptor::Function(function) => self.overload(function, schema)?,
+            _ => schema.and_then(|schema| here.relation(schema, name)).map(|relation| relation.oid()),
+        };
+        let found = found.ok_or_else(|| self.missing(object))?;
+        let difference = match (&**object, here.get(found).map(|found| &**found)) {
+            (Descriptor::Type(old), Some(Descriptor::Type(new))) => {
+                self.difference((oid, &old.definition), (found, &new.definition))?
+            }
+            (Descriptor::Function(old), Some(Descriptor::Function(new))) => {
+                let returns = (self.find(old.returns.oid)?, old.returns_set, old.kind());
+                (returns != (new.returns.oid, new.returns_set, new.kind()))
+                    .then(|| "It returns another type.".to_owned())
+            }
+            (
+                Descriptor::Table(_) | Descriptor::View(_),
+                Some(Descriptor::Table(_) | Descriptor::View(_)),
+            ) => None,
+            (old, Some(new)) if std::mem::discriminant(old) == std::mem::discriminant(new) => None,
+            _ => Some(OTHER_KIND.to_owned()),
+        };
+        difference.map_or(Ok(found), |detail| Err(self.changed(object, detail)))
+    }
+
+    fn overload(&mut self, function: &FunctionDescriptor, schema: Option<Oid>) -> Result<Option<Oid>> {
+        let args = function.arg_types().into_iter().map(|ty| self.find(ty)).collect::<Result<Vec<_>>>()?;
+        let mut all = schema.into_iter().flat_map(|schema| self.here.functions_named(schema, &function.name));
+        Ok(all.find(|other| other.arg_types() == args).map(|found| found.oid))
+    }
+
+    /// Why a type cannot hold the values of the backup's. Labels of enums may stand in any order, beside others.
+    fn difference(
+        &mut self,
+        old: (Oid, &TypeDefinition),
+        new: (Oid, &TypeDefinition),
+    ) -> Result<Option<String>> {
+        let element = |range: Oid| RangeRow::of_user(range).map(|row| row.element);
+        Ok(match (old.1, new.1) {
+            (TypeDefinition::Enum { labels: then, .. }, TypeDefinition::Enum { labels, .. }) => then
+                .iter()
+                .find(|label| !labels.contains(label))
+                .map(|label| format!("It lacks the label \"{label}\".")),
+            (TypeDefinition::Domain(then), TypeDefinition::Domain(here)) => {
+                (!self.is_same(then.base, here.base)?).then(|| "It is a domain over another type.".to_owned())
+            }
+            (TypeDefinition::Range { .. }, TypeDefinition::Range { .. })
+            | (TypeDefinition::Multirange, TypeDefinition::Multirange) => {
+                // The elements of a multirange are ranges.
+                let ranges = RangeRow::of_user(old.0).zip(RangeRow::of_user(new.0));
+                ranges.into_iter().for_each(|(then, here)| self.oids.add(then.range, here.range));
+                (element(old.0) != element(new.0)).then(|| "It is a range over another type.".to_owned())
+            }
+            _ => Some(OTHER_KIND.to_owned()),
+        })
+    }
+
+    fn is_same(&mut self, then: TypeRef, here: TypeRef) -> Result<bool> {
+        Ok(self.find(then.oid)? == here.oid && then.typmod == here.typmod)
+    }
+
+    /// The type with the same attributes in the same order.
+    fn row_type(&mut self, relation: Oid) -> Result<Oid> {
+        let found = derived::row_type(self.object(relation)?);
+        let (then, here) = (self.then, self.here);
+        let shapes = then.row_shape(derived::row_type(relation)).zip(here.row_shape(found));
+        let (Some((old, new)), Some(object)) = (shapes, then.get(relation)) else {
+            return Err(SqlError::internal("a row type without attributes"));
+        };
+        let mut fits = old.names == new.names;
+        for (old, new) in old.fields.iter().zip(&new.fields) {
+            fits = fits && self.is_same(old.ty, new.ty)?;
+        }
+        if fits { Ok(found) } else { Err(self.changed(object, "It has other attributes.".to_owned())) }
+    }
+
+    fn missing(&self, object: &Descriptor) -> SqlError {
+        let code = match object {
+            Descriptor::Function(_) => SqlState::UNDEFINED_FUNCTION,
+            Descriptor::Table(_) | Descriptor::View(_) | Descriptor::Sequence(_) => SqlState::UNDEFINED_TABLE,
+            _ => SqlState::UNDEFINED_OBJECT,
+        };
+        let message = format!("the table needs {}, which does not exist", self.shown(object));
+        SqlError::new(code, message).with_hint(format!("Create it first. {WHOLE_DATABASE}"))
+    }
+
+    fn changed(&self, object: &Descriptor, detail: String) -> SqlError {
+        let message = format!("the table needs {}, which is not as in the backup", self.shown(object));
+        SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail).with_hint(WHOLE_DATABASE)
+    }
+
+    fn shown(&self, object: &Descriptor) -> String {
+        let kind = match object {
+            Descriptor::Type(_) | Descriptor::Composite(_) => "type",
+            Descriptor::Function(_) => "function",
+            Descriptor::Collation(_) => "collation",
+            Descriptor::Sequence(_) => "sequence",
+            _ => "relation",
+        };
+        format!(
+            "{kind} \"{}.{}\"",
+            schema_name(self.then, object.schema().unwrap_or_default()),
+            object.name()
+        )
+    }
+}
+
+const OTHER_KIND: &str = "It is of another kind.";
+pub(super) const WHOLE_DATABASE: &str = "RESTORE DATABASE … AS brings the table back with all that it needs.";
+
+fn no_extension(name: &str) -> SqlError {
+    let message = format!("the table needs extension \"{name}\", which does not exist");
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message).with_hint(format!("Create it first. {WHOLE_DATABASE}"))
+}

@@ -1,0 +1,136 @@
+//! RESTORE DATABASE. Objects keep their OIDs, as in a copy of a template, but for those that a role or a database has here.
+
+use super::oids::Renumbering;
+use super::roles::Roles;
+use super::rows::{Translation, has_user_types};
+use super::source::Source;
+use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
+use crate::ddl::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
+use crate::ddl::fill::Filler;
+use crate::ddl::{change, table};
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store::{LargeObject, spans as large_objects};
+use crate::{Oid, Result, SqlError, SqlState};
+use storage::engine::Span;
+use txn::KvBlock;
+
+pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
+    let then = &source.catalog;
+    let objects = lasting(then);
+    // The newest of them, whatever the transaction's snapshot is.
+    let newest =
+        cx.node.catalog.snapshot(cx.info.database).unwrap_or_else(|| cx.txn.catalog().shared().clone());
+    let mut oids = Renumbering::default();
+    for object in &objects {
+        if newest.get(object.oid()).is_some_and(|taken| taken.database() == Oid::NONE) {
+            oids.add(object.oid(), cx.node.next_oid().await?);
+        }
+    }
+    let mut roles = Roles::new(then, cx);
+    let database = add_database(then, name, &oids, &mut roles, cx).await?;
+    let shared = cx.txn.catalog().snapshot().objects().filter(|object| object.database() == Oid::NONE);
+    let mut here = CatalogSnapshot::of(database, shared.map(|object| Descriptor::clone(object)));
+    for object in &objects {
+        let mut object = Descriptor::clone(object).in_database(database);
+        match &mut object {
+            Descriptor::Table(table) => table.storage_id = table::fresh_storage(cx, table).await?,
+            Descriptor::Sequence(sequence) => {
+                let count = source.count(sequence);
+                count_from(sequence, count, cx).await?;
+            }
+            _ => {}
+        }
+        oids.apply(&mut object);
+        roles.apply(&mut object);
+        here.put(object.clone());
+        add_elsewhere(object, cx)?;
+    }
+    let (sagas, keeps_sagas) = (then.schema(SAGA_SCHEMA), oids.is_empty() && roles.keep_their_oids());
+    for object in objects.iter().filter(|object| keeps_sagas || object.schema() != sagas) {
+        let (Descriptor::Table(old), Some(new)) = (object, here.table(oids.of(object.oid()))) else {
+            continue;
+        };
+        if !oids.is_empty() && has_user_types(old) {
+            Translation { source, here: &here, oids: &oids }.rows(old, cx).await?;
+        } else {
+            copy_rows(&*source.image, (then, old), new, cx).await?;
+        }
+    }
+    add_large_objects(source, database, &mut roles, cx).await?;
+    source.unfinished.iter().for_each(|(_, notice)| cx.notice(notice.clone()));
+    roles.tell(cx);
+    if sagas.is_some() {
+        cx.warning(about_sagas(name, keeps_sagas));
+    }
+    Ok(())
+}
+
+fn about_sagas(database: &str, are_kept: bool) -> SqlError {
+    let (message, detail) = match are_kept {
+        true => ("go on where the backup has them", "Steps that have run since then run again."),
+        false => ("are left out", "They name roles and types by OIDs that mean others in this cluster."),
+    };
+    SqlError::new(SqlState::WARNING, format!("the sagas of database \"{database}\" {message}"))
+        .with_detail(detail)
+}
+
+/// The database itself, with its settings, privileges and casts; its OID.
+async fn add_database(
+    then: &CatalogSnapshot,
+    name: &str,
+    oids: &Renumbering,
+    roles: &mut Roles<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Oid> {
+    let Some(Descriptor::Database(old)) = then.get(then.database).map(|found| &**found) else {
+        return Err(SqlError::internal("a catalog without its database"));
+    };
+    let oid = cx.node.next_oid().await?;
+    let mut new = Descriptor::Database(DatabaseDescriptor { oid, name: name.to_owned(), ..old.clone() });
+    oids.apply(&mut new);
+    roles.apply(&mut new);
+    change::add(cx, new).await?;
+    Ok(oid)
+}
+
+async fn add_large_objects(
+    source: &Source,
+    database: Oid,
+    roles: &mut Roles<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let ([objects, rest @ ..], [new_objects, new_rest @ ..]) =
+        (large_objects(source.catalog.database), large_objects(database));
+    add_owners(source, &objects, &new_objects, roles, cx).await?;
+    for (from, to) in rest.iter().zip(&new_rest) {
+        copy_span(&*source.image, from, std::slice::from_ref(&from.lo), to, cx).await?;
+    }
+    Ok(())
+}
+
+/// The rows that say who may do what with each large object.
+async fn add_owners(
+    source: &Source,
+    from: &Span,
+    to: &Span,
+    roles: &mut Roles<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let mut filler = Filler::new(cx, vec![Oid::NONE]);
+    let (mut scan, mut block) = (source.image.scan(from.clone()), KvBlock::default());
+    while scan.next_block(&mut block).await? {
+        for (key, row) in block.iter() {
+            cx.node.options.requirements.require(&LARGE_OBJECTS_FEATURE)?;
+            let mut object = LargeObject::decode(row)?;
+            if let Some(items) = &mut object.acl {
+                roles.privileges(items, object.owner);
+            }
+            object.owner = roles.owner(object.owner);
+            filler.push(0, &[&to.lo[..], &key[from.lo.len()..]].concat(), &object.encode()?, false);
+        }
+        filler.write_if_full(cx).await?;
+    }
+    filler.finish(cx).await
+}

@@ -1,0 +1,215 @@
+//! Every place where a descriptor has the OID of an object or of one of its own parts. Those of roles are in `roles`.
+
+use crate::Oid;
+use crate::catalog::kept_text::KEPT_FUNCTION;
+use crate::catalog::{
+    CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexDescriptor,
+    StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, UserCastMethod,
+};
+use crate::oid::derived;
+use crate::types::TypeRef;
+use std::collections::{BTreeSet, HashMap};
+
+/// OIDs of the backup that are other ones here.
+#[derive(Default)]
+pub(super) struct Renumbering(HashMap<Oid, Oid>);
+
+impl Renumbering {
+    pub(super) fn add(&mut self, then: Oid, here: Oid) {
+        self.0.insert(then, here);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The row type of a relation follows the relation.
+    pub(super) fn of(&self, then: Oid) -> Oid {
+        let known = |oid: Oid| self.0.get(&oid).copied();
+        let of_row = || derived::relation_of_row_type(then).and_then(known).map(derived::row_type);
+        let of_rows = || derived::relation_of_row_array(then).and_then(known).map(derived::row_array);
+        known(then).or_else(of_row).or_else(of_rows).unwrap_or(then)
+    }
+
+    pub(super) fn apply(&self, object: &mut Descriptor) {
+        Visitor(&mut |oid| *oid = self.of(*oid)).object(object);
+    }
+}
+
+/// The OIDs that stand in some descriptors, but for that of their database.
+pub(super) fn mentioned(objects: &[Descriptor]) -> BTreeSet<Oid> {
+    let mut all = BTreeSet::new();
+    let mut note = |oid: &mut Oid| {
+        all.insert(*oid);
+    };
+    objects.iter().for_each(|object| Visitor(&mut note).object(&mut object.clone()));
+    all
+}
+
+struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid));
+
+impl Visitor<'_> {
+    fn all<'o>(&mut self, oids: impl IntoIterator<Item = &'o mut Oid>) {
+        oids.into_iter().for_each(|oid| (self.0)(oid));
+    }
+
+    fn object(&mut self, object: &mut Descriptor) {
+        match object {
+            Descriptor::Database(database) => self.database(database),
+            Descriptor::Table(table) => self.table(table),
+            Descriptor::Index(index) => self.index(index),
+            Descriptor::Type(ty) => self.user_type(ty),
+            Descriptor::Function(function) => self.function(function),
+            Descriptor::Schema(it) => self.all([&mut it.oid]),
+            Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
+            Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),
+            Descriptor::Sequence(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                self.all(it.owned_by.as_mut().map(|(table, _)| table));
+            }
+            Descriptor::View(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                self.columns(&mut it.columns);
+                self.query(&mut it.query);
+            }
+            Descriptor::Composite(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                self.columns(&mut it.columns);
+            }
+            // Neither is restored.
+            Descriptor::Role(_) | Descriptor::Successor(_) => {}
+        }
+    }
+
+    fn database(&mut self, database: &mut DatabaseDescriptor) {
+        for cast in &mut database.casts {
+            self.all([&mut cast.source, &mut cast.target]);
+            if let UserCastMethod::Function(function) = &mut cast.method {
+                self.all([function]);
+            }
+        }
+    }
+
+    fn table(&mut self, table: &mut TableDescriptor) {
+        self.all([&mut table.oid, &mut table.schema, &mut table.primary_key, &mut table.of_type]);
+        self.all(table.partition.as_mut().map(|partition| &mut partition.of));
+        self.columns(&mut table.columns);
+        self.checks(&mut table.checks);
+        if let Some(view) = &mut table.materialized {
+            self.query(&mut view.query);
+        }
+        for key in &mut table.foreign_keys {
+            self.all([&mut key.oid, &mut key.referenced_table, &mut key.referenced_index]);
+        }
+        for trigger in &mut table.triggers {
+            self.all([&mut trigger.oid, &mut trigger.function]);
+            self.texts(&mut trigger.condition);
+            if let Some(constraint) = &mut trigger.constraint {
+                self.all([&mut constraint.oid].into_iter().chain(&mut constraint.referenced));
+            }
+        }
+        for policy in &mut table.row_security.policies {
+            self.all([&mut policy.oid]);
+            self.texts(policy.using.iter_mut().chain(&mut policy.check));
+            let relations = policy.using_relations.iter_mut().chain(&mut policy.check_relations);
+            self.all(relations.map(|relation| &mut relation.oid));
+        }
+        for statistics in &mut table.statistics {
+            self.all([&mut statistics.oid, &mut statistics.schema]);
+            self.texts(&mut statistics.expressions);
+        }
+    }
+
+    fn index(&mut self, index: &mut IndexDescriptor) {
+        self.all([&mut index.oid, &mut index.schema, &mut index.table, &mut index.constraint]);
+        self.all(&mut index.exclusion);
+        self.texts(&mut index.predicate);
+        for column in &mut index.columns {
+            self.all([&mut column.class, &mut column.collation]);
+            self.types(&mut column.expr_type);
+            self.texts(&mut column.expr);
+        }
+    }
+
+    fn user_type(&mut self, ty: &mut TypeDescriptor) {
+        self.all([&mut ty.oid, &mut ty.schema, &mut ty.array_oid]);
+        match &mut ty.definition {
+            TypeDefinition::Domain(domain) => {
+                self.types([&mut domain.base]);
+                self.texts(&mut domain.default);
+                self.checks(&mut domain.checks);
+            }
+            TypeDefinition::Range { collation, difference } => {
+                self.all([collation].into_iter().chain(difference))
+            }
+            TypeDefinition::Enum { .. } | TypeDefinition::Multirange => {}
+        }
+    }
+
+    fn function(&mut self, function: &mut FunctionDescriptor) {
+        self.all([&mut function.oid, &mut function.schema]);
+        self.all(
+            function.depends_on.iter_mut().chain(&mut function.extension).chain(&mut function.constructor_of),
+        );
+        self.types(function.columns.iter_mut().map(|column| &mut column.ty).chain([&mut function.returns]));
+        for arg in &mut function.args {
+            self.types([&mut arg.ty]);
+            self.texts(&mut arg.default);
+        }
+        let Some(aggregate) = &mut function.aggregate else { return };
+        self.all(aggregate.inverse.iter_mut().chain(&mut aggregate.combine));
+        for mode in [&mut aggregate.plain].into_iter().chain(&mut aggregate.moving) {
+            self.all([&mut mode.state, &mut mode.transition].into_iter().chain(&mut mode.finish));
+        }
+    }
+
+    fn query(&mut self, query: &mut StoredQuery) {
+        self.all(query.relations.iter_mut().map(|relation| &mut relation.oid));
+        self.all(query.types.iter_mut().map(|(_, ty)| ty));
+        self.all(query.functions.iter_mut().map(|(_, function)| function));
+    }
+
+    fn columns(&mut self, columns: &mut [Column]) {
+        for column in columns {
+            self.types([&mut column.ty]);
+            self.texts(column.default.iter_mut().chain(&mut column.generated));
+        }
+    }
+
+    fn checks(&mut self, checks: &mut [CheckConstraint]) {
+        for check in checks {
+            self.all([&mut check.oid]);
+            self.texts([&mut check.expr]);
+        }
+    }
+
+    fn types<'t>(&mut self, types: impl IntoIterator<Item = &'t mut TypeRef>) {
+        types.into_iter().for_each(|ty| self.all([&mut ty.oid, &mut ty.collation]));
+    }
+
+    /// Kept texts name functions by OID, and a default its sequence (`StoredText::nextval`).
+    fn texts<'t>(&mut self, texts: impl IntoIterator<Item = &'t mut String>) {
+        for text in texts {
+            self.between(text, &format!("pg_catalog.\"{KEPT_FUNCTION}"), "\"");
+            self.between(text, "nextval('", "'::regclass)");
+        }
+    }
+
+    fn between(&mut self, text: &mut String, before: &str, after: &str) {
+        let mut pieces = text.split(before);
+        let mut new = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            new.push_str(before);
+            let number =
+                piece.split_once(after).and_then(|(digits, rest)| Some((Oid(digits.parse().ok()?), rest)));
+            match number {
+                Some((mut oid, rest)) => {
+                    (self.0)(&mut oid);
+                    new.extend([&*oid.0.to_string(), after, rest]);
+                }
+                None => new.push_str(piece),
+            }
+        }
+        *text = new;
+    }
+}

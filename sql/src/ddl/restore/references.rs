@@ -1,0 +1,78 @@
+//! Foreign keys from a restored table to a living one: found by names, and checked against the rows of today.
+
+use super::notice;
+use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
+use crate::ddl::foreign_key::{refuse_other_types, unique_index, validate};
+use crate::ddl::{change, index};
+use crate::exec::access::ExecContext;
+use crate::exec::write::Hold;
+use crate::quote::quote_identifier;
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// Adds a key of the backup to `table`: as NOT VALID if a row breaks it, not at all if it has nothing to refer to.
+pub(super) async fn add(
+    then: &CatalogSnapshot,
+    old: &ForeignKey,
+    table: Oid,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let mut child = index::current(cx, table)?;
+    let (parent, mut key) = match counterpart(then, old, &child, cx) {
+        Ok(found) => found,
+        Err(why) => {
+            cx.notice(notice(format!("foreign key \"{}\" is left out: {}", old.name, why.message())));
+            return Ok(());
+        }
+    };
+    key.oid = cx.node.next_oid().await?;
+    // Written again so that plans which do not look for these children go stale. Its writers wait from here on.
+    change::replace(cx, Descriptor::Table(parent)).await?;
+    if !key.not_valid {
+        match validate(cx, table, key.clone(), Hold::Table).await {
+            Err(broken) if broken.code() == SqlState::FOREIGN_KEY_VIOLATION => {
+                key.not_valid = true;
+                let (name, detail) = (&key.name, broken.fields().detail.clone().unwrap_or_default());
+                let hint = format!(
+                    "Mend the rows, then use ALTER TABLE … VALIDATE CONSTRAINT {}.",
+                    quote_identifier(name)
+                );
+                let message = format!("foreign key \"{name}\" comes back as NOT VALID");
+                cx.notice(notice(message).with_detail(detail).with_hint(hint));
+            }
+            checked => checked?,
+        }
+    }
+    child.foreign_keys.push(key);
+    change::replace(cx, Descriptor::Table(child)).await
+}
+
+/// The referenced table here, and the key to it.
+fn counterpart(
+    then: &CatalogSnapshot,
+    key: &ForeignKey,
+    child: &TableDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<(TableDescriptor, ForeignKey)> {
+    let here = cx.txn.catalog().snapshot();
+    let old =
+        then.table(key.referenced_table).ok_or_else(|| notice("the backup lacks its table".to_owned()))?;
+    let schema = schema_name(then, old.schema);
+    let shown = format!("table \"{schema}.{}\"", old.name);
+    let named = here.schema(&schema).and_then(|schema| here.relation(schema, &old.name));
+    let parent = named.and_then(|named| here.table(named.oid())).filter(|found| found.oid != child.oid);
+    let parent = parent.ok_or_else(|| notice(format!("{shown} does not exist")))?;
+    let number = |number: &i16| {
+        let name = old.column(*number).map_or("", |column| &*column.name);
+        let found = parent.column_named(name).map(|column| column.number);
+        found.ok_or_else(|| notice(format!("{shown} has no column \"{name}\"")))
+    };
+    let referenced_columns =
+        key.referenced_columns.iter().map(number).collect::<Result<Vec<_>, SqlError>>()?;
+    let referenced_index = unique_index(cx, parent, &referenced_columns)?;
+    let referenced_index =
+        referenced_index.ok_or_else(|| notice(format!("{shown} has no such unique key")))?;
+    refuse_other_types(cx, &key.name, (child, &key.columns), (parent, &referenced_columns))?;
+    let key =
+        ForeignKey { referenced_table: parent.oid, referenced_index, referenced_columns, ..key.clone() };
+    Ok((parent.clone(), key))
+}

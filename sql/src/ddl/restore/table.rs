@@ -1,0 +1,257 @@
+//! RESTORE TABLE: a table with its partitions, indexes and sequences, under new OIDs and in one schema.
+
+use super::counterpart::Counterparts;
+use super::oids::{Renumbering, mentioned};
+use super::roles::Roles;
+use super::rows::{Translation, has_user_types};
+use super::source::Source;
+use super::{notice, references, texts};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, functions_kept, schema_name,
+};
+use crate::ddl::duplicate::{copy_rows, count_from, lasting};
+use crate::ddl::table::fresh_storage;
+use crate::ddl::{change, index, names};
+use crate::exec::access::ExecContext;
+use crate::parse::backup::TableName;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+
+pub(super) async fn restore(
+    source: &Source,
+    name: &TableName,
+    new_name: Option<&TableName>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let then = &source.catalog;
+    let old = find(then, name, cx)?;
+    let (schema, name) = target(then, old, new_name, cx)?;
+    let tables: Vec<&TableDescriptor> = std::iter::once(old).chain(then.partitions(old.oid)).collect();
+    let own: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
+    let parts = parts(then, old.oid, &own);
+    let oids = renumbering(then, &parts, schema, cx).await?;
+    let mut roles = Roles::new(then, cx);
+    for mut part in parts {
+        match &mut part {
+            Descriptor::Table(table) => {
+                texts::follow_columns(table, &own, (then, cx.txn.catalog().snapshot()), &oids)?;
+                table.storage_id = fresh_storage(cx, table).await?;
+            }
+            Descriptor::Sequence(sequence) => {
+                let count = source.count(sequence);
+                count_from(sequence, count, cx).await?;
+            }
+            _ => {}
+        }
+        let is_the_table = part.oid() == old.oid;
+        oids.apply(&mut part);
+        roles.apply(&mut part);
+        give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
+        change::add(cx, part.in_database(cx.info.database)).await?;
+    }
+    let here = cx.txn.catalog().shared().clone();
+    for table in &tables {
+        texts::require_meaning((then, table), (&here, &index::current(cx, oids.of(table.oid))?), cx.info)?;
+    }
+    if has_user_types(old) || then.indexes_of(old.oid).any(calls_user_function) {
+        Translation { source, here: &here, oids: &oids }.rows(old, cx).await?;
+    } else {
+        copy_rows(&*source.image, (then, old), &index::current(cx, oids.of(old.oid))?, cx).await?;
+    }
+    for table in &tables {
+        for key in table.foreign_keys.iter().filter(|key| !own.contains(&key.referenced_table)) {
+            references::add(then, key, oids.of(table.oid), cx).await?;
+        }
+    }
+    roles.tell(cx);
+    left_out(source, &own).into_iter().for_each(|notice| cx.notice(notice));
+    Ok(())
+}
+
+/// The table of the backup. Without a schema it is looked for in those that have the names of the search path's.
+fn find<'c>(
+    then: &'c CatalogSnapshot,
+    name: &TableName,
+    cx: &ExecContext<'_>,
+) -> Result<&'c TableDescriptor> {
+    let TableName { schema, name } = name;
+    let schemas = match schema {
+        Some(schema) => vec![schema.clone()],
+        None => {
+            names::path(cx).into_iter().map(|oid| schema_name(cx.txn.catalog().snapshot(), oid)).collect()
+        }
+    };
+    let schemas = schemas.iter().filter_map(|schema| then.schema(schema));
+    let found = schemas.filter(|oid| !then.is_temporary(*oid)).find_map(|oid| then.relation(oid, name));
+    let wrong = |what: &str| SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" {what}"));
+    match found.map(|found| &**found) {
+        Some(Descriptor::Table(table)) if table.materialized.is_none() => match &table.partition {
+            None => Ok(table),
+            Some(partition) => {
+                let whole = then.get(partition.of).map_or("", |whole| whole.name());
+                Err(wrong("is a partition")
+                    .with_hint(format!("Restore \"{whole}\": its partitions come with it.")))
+            }
+        },
+        Some(_) => {
+            Err(wrong("is not a table").with_hint("RESTORE DATABASE brings back objects of every kind."))
+        }
+        None => {
+            let shown = schema.as_ref().map_or_else(|| name.clone(), |schema| format!("{schema}.{name}"));
+            let message = format!("relation \"{shown}\" does not exist in the backup");
+            let hint = "If it was dropped, name a time before that: WITH (at = '…').";
+            Err(SqlError::new(SqlState::UNDEFINED_TABLE, message).with_hint(hint))
+        }
+    }
+}
+
+/// Schema and name here; what is not given is as it was.
+fn target(
+    then: &CatalogSnapshot,
+    old: &TableDescriptor,
+    given: Option<&TableName>,
+    cx: &ExecContext<'_>,
+) -> Result<(Oid, String)> {
+    let name = given.map_or(&old.name, |given| &given.name).clone();
+    let schema =
+        given.and_then(|given| given.schema.clone()).unwrap_or_else(|| schema_name(then, old.schema));
+    if schema.starts_with("pg_") || schema == "information_schema" {
+        let message = format!("cannot restore a table into system schema \"{schema}\"");
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    let here = cx.txn.catalog().snapshot();
+    let hint = "Create it first, or name another one: AS schema.name.";
+    let schema = here.schema(&schema).ok_or_else(|| names::no_schema(&schema).with_hint(hint))?;
+    match here.relation(schema, &name) {
+        Some(taken) => Err(change::taken(taken).with_hint("Restore the table under another name: AS name.")),
+        None => Ok((schema, name)),
+    }
+}
+
+/// The table, then all that goes with it and with its partitions, which are `own` together. Foreign keys to other tables
+/// are left for later.
+fn parts(then: &CatalogSnapshot, table: Oid, own: &[Oid]) -> Vec<Descriptor> {
+    let belongs = |object: &&Descriptor| match object {
+        Descriptor::Table(table) => own.contains(&table.oid),
+        Descriptor::Index(index) => own.contains(&index.table),
+        Descriptor::Sequence(sequence) => sequence.owned_by.is_some_and(|(table, _)| own.contains(&table)),
+        _ => false,
+    };
+    let mut parts: Vec<Descriptor> = lasting(then).into_iter().filter(belongs).cloned().collect();
+    parts.sort_by_key(|part| part.oid() != table);
+    for part in &mut parts {
+        let Descriptor::Table(table) = part else { continue };
+        table.foreign_keys.retain(|key| own.contains(&key.referenced_table));
+        // Of a dropped column only the form counts in which old rows have it.
+        for column in table.columns.iter_mut().filter(|column| column.dropped) {
+            let base = then.base_type(column.ty).oid;
+            let is_bytes = base >= Oid::FIRST_USER || then.schema_by_extension(base).is_some();
+            column.ty = TypeRef::of(if is_bytes { Oid::BYTEA } else { base });
+        }
+    }
+    parts
+}
+
+/// New OIDs, in the old order, for the parts and for what is in them; those of their counterparts for all else that they
+/// name.
+async fn renumbering(
+    then: &CatalogSnapshot,
+    parts: &[Descriptor],
+    schema: Oid,
+    cx: &ExecContext<'_>,
+) -> Result<Renumbering> {
+    let mut oids = Renumbering::default();
+    let mut others = Counterparts { then, here: cx.txn.catalog().snapshot(), oids: &mut oids };
+    let mut fresh = vec![];
+    for oid in mentioned(parts) {
+        if matches!(then.get(oid).map(|found| &**found), Some(Descriptor::Schema(_))) {
+            others.oids.add(oid, schema);
+        } else if parts.iter().any(|part| part.oid() == oid)
+            || (oid >= Oid::FIRST_USER && !others.is_object(oid))
+        {
+            fresh.push(oid);
+        } else {
+            others.find(oid)?;
+        }
+    }
+    for part in parts {
+        if let Descriptor::Index(index) = part {
+            others.find(index.method.oid())?;
+        }
+    }
+    for oid in fresh {
+        oids.add(oid, cx.node.next_oid().await?);
+    }
+    Ok(oids)
+}
+
+/// The table gets its new name. What goes with it keeps its name where that is free.
+fn give_names(part: &mut Descriptor, is_the_table: bool, renamed: (&str, &str), here: &CatalogSnapshot) {
+    let schema = part.schema().unwrap_or_default();
+    let is_taken =
+        |name: &str| here.relation(schema, name).is_some() || here.user_type(schema, name).is_some();
+    match part {
+        Descriptor::Table(table) => {
+            table.name =
+                if is_the_table { renamed.1.to_owned() } else { free_name(&table.name, renamed, is_taken) };
+            let tables = here.objects().filter_map(|object| here.table(object.oid()));
+            let others: Vec<_> =
+                tables.flat_map(|table| &table.statistics).filter(|it| it.schema == schema).collect();
+            for statistics in &mut table.statistics {
+                statistics.name =
+                    free_name(&statistics.name, renamed, |name| others.iter().any(|it| it.name == name));
+            }
+        }
+        Descriptor::Index(index) => index.name = free_name(&index.name, renamed, is_taken),
+        Descriptor::Sequence(sequence) => sequence.name = free_name(&sequence.name, renamed, is_taken),
+        _ => {}
+    }
+}
+
+/// Where `orders_pkey` is taken, that of `orders` restored as `old` is `old_pkey`, then `old_pkey1`.
+fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bool) -> String {
+    if !is_taken(name) {
+        return name.to_owned();
+    }
+    let rest = name.strip_prefix(old).filter(|rest| rest.starts_with('_'));
+    let stem = rest.map_or_else(|| name.to_owned(), |rest| format!("{new}{rest}"));
+    let numbered = |n: u32| {
+        let number = if n == 0 { String::new() } else { n.to_string() };
+        format!("{}{number}", &stem[..stem.floor_char_boundary(names::LONGEST - number.len())])
+    };
+    (0..).map(numbered).find(|name| !is_taken(name)).expect("some number is free")
+}
+
+/// The function of that name may give other answers here: the entries are made anew.
+fn calls_user_function(index: &IndexDescriptor) -> bool {
+    let mut texts = index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
+    texts.any(|text| functions_kept(text).next().is_some())
+}
+
+/// Notices of what was not finished, and of what other objects had to do with the table.
+fn left_out(source: &Source, own: &[Oid]) -> Vec<SqlError> {
+    let unfinished = source.unfinished.iter().filter(|(table, _)| own.contains(table));
+    let mut notices: Vec<SqlError> = unfinished.map(|(_, notice)| notice.clone()).collect();
+    let mut others = vec![];
+    for object in lasting(&source.catalog) {
+        let (name, query) = match object {
+            Descriptor::View(view) => (&view.name, Some(&view.query)),
+            Descriptor::Table(table) if !own.contains(&table.oid) => {
+                let keys = table.foreign_keys.iter().filter(|key| own.contains(&key.referenced_table));
+                others.extend(
+                    keys.map(|key| format!("foreign key \"{}\" of table \"{}\"", key.name, table.name)),
+                );
+                (&table.name, table.materialized.as_ref().map(|view| &view.query))
+            }
+            _ => continue,
+        };
+        if query.is_some_and(|query| query.relations.iter().any(|relation| own.contains(&relation.oid))) {
+            others.push(format!("view \"{name}\""));
+        }
+    }
+    if !others.is_empty() {
+        let message = "objects that depended on the table are not restored".to_owned();
+        notices.push(notice(message).with_detail(others.join("\n")));
+    }
+    notices
+}

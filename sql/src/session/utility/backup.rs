@@ -1,0 +1,139 @@
+//! BACKUP, and CREATE and DROP BACKUP SCHEDULE. They belong to no transaction: what they have done stays.
+
+use super::Outcome;
+use crate::ddl::database_scope;
+use crate::error::Notice;
+use crate::info::SessionInfo;
+use crate::ir::OutputColumn;
+use crate::log::audit::Entry;
+use crate::node::SqlNode;
+use crate::parse::Statement;
+use crate::parse::backup::{BackupStatement, CreateSchedule, Location};
+use crate::session::lifecycle::Session;
+use crate::session::portals::PortalState;
+use crate::session::run;
+use crate::shared::backup_words::{duration_of, granted, kind, time_of};
+use crate::shared::backups::{BackupOrder, Backups, Schedule, Steer};
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// The shortest time between two backups of a schedule.
+const SHORTEST: Duration = Duration::from_secs(1);
+
+/// Of the row that BACKUP answers.
+pub(super) fn columns() -> Arc<[OutputColumn]> {
+    let all = [
+        ("backup", Oid::TEXT),
+        ("kind", Oid::TEXT),
+        ("taken_at", Oid::TIMESTAMPTZ),
+        ("entries", Oid::INT8),
+        ("bytes", Oid::INT8),
+    ];
+    all.map(|(name, ty)| OutputColumn { name: name.to_owned(), ty: TypeRef::of(ty), origin: None }).into()
+}
+
+impl Session {
+    pub(super) async fn backup(&mut self, statement: &Statement, what: &BackupStatement) -> Result<Outcome> {
+        let info = self.info()?;
+        let entry = Entry::begin(statement, &info);
+        let ran = self.run_backup(what, &info).await;
+        if let Some(entry) = entry {
+            entry.end(what.tag(), &ran);
+        }
+        ran
+    }
+
+    async fn run_backup(&mut self, what: &BackupStatement, info: &Arc<SessionInfo>) -> Result<Outcome> {
+        let (node, session, tag) = (&self.node, &self.entry.handle, what.tag());
+        self.txn.prevent_block(tag)?;
+        let backups = granted(&node.options.backups, info.superuser, tag)?;
+        if self.txn.modes.read_only && !matches!(what, BackupStatement::Take { .. }) {
+            let message = format!("cannot execute {tag} in a read-only transaction");
+            return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
+        }
+        match what {
+            BackupStatement::Take { database, to, incremental } => {
+                let taking = take(node, &*backups, database.as_deref(), to, *incremental, info.pid);
+                let row = session.or_interrupt(pin!(taking)).await??;
+                return Ok(Outcome::Next(PortalState::Rows { rows: vec![row].into_iter(), tag: tag.into() }));
+            }
+            BackupStatement::CreateSchedule(create) => {
+                session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
+            }
+            BackupStatement::DropSchedule { name, if_exists } => {
+                if !session.or_interrupt(pin!(drop_schedule(&*backups, name))).await?? {
+                    let message = format!("backup schedule \"{name}\" does not exist");
+                    if !if_exists {
+                        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+                    }
+                    let error =
+                        SqlError::new(SqlState::SUCCESSFUL_COMPLETION, format!("{message}, skipping"));
+                    self.notices.push(Notice { severity: "NOTICE", error });
+                }
+            }
+        }
+        super::done(tag)
+    }
+}
+
+async fn take(
+    node: &SqlNode,
+    backups: &dyn Backups,
+    database: Option<&str>,
+    to: &Location,
+    incremental: bool,
+    pid: i32,
+) -> Result<Vec<Datum>> {
+    let view = node.db.view(node.db.snapshot_ts()).pinned();
+    let database = match database {
+        Some(name) => Some(database_scope(&view, name).await?),
+        None => None,
+    };
+    let taken = backups.take(BackupOrder { place: to.into(), incremental, view, database, pid }).await?;
+    let number = |count: u64| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
+    Ok(vec![
+        Datum::text(&taken.id),
+        Datum::text(kind(taken.incremental)),
+        time_of(taken.ts),
+        number(taken.entries),
+        number(taken.bytes),
+    ])
+}
+
+async fn add_schedule(
+    node: &SqlNode,
+    backups: &dyn Backups,
+    create: &CreateSchedule,
+    info: &SessionInfo,
+) -> Result<()> {
+    let length = |given: &Option<String>, usual: Duration| match given {
+        Some(text) => run::input(Oid::INTERVAL, text, info).map(|value| duration_of(&value)),
+        None => Ok(usual),
+    };
+    let every = length(&create.every, HOUR)?;
+    let (full_every, keep) = (length(&create.full_every, DAY.max(every))?, length(&create.keep, WEEK)?);
+    let demands = [
+        (every >= SHORTEST, "\"every\" must be at least 1 second"),
+        (full_every >= every, "\"full_every\" must not be shorter than \"every\""),
+        (!keep.is_zero(), "\"keep\" must be greater than zero"),
+    ];
+    if let Some((_, message)) = demands.into_iter().find(|(holds, _)| !holds) {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+    }
+    let (id, name, place) = (node.next_oid().await?, create.name.clone(), (&create.to).into());
+    backups.add_schedule(Schedule { id, name, place, every, full_every, keep, archive: create.archive }).await
+}
+
+/// `false`: there is none of that name.
+async fn drop_schedule(backups: &dyn Backups, name: &str) -> Result<bool> {
+    match backups.schedules().into_iter().find(|row| row.schedule.name == name) {
+        Some(row) => backups.steer_schedule(row.schedule.id, Steer::Remove).await,
+        None => Ok(false),
+    }
+}
