@@ -2,6 +2,7 @@
 //! is not.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::executor::block_on;
 use storage::Ts;
@@ -17,7 +18,10 @@ use super::spill::Pipeline;
 use super::{Large, area, record};
 use crate::participant::RANGE;
 use crate::planted::Bug;
-use crate::{Result, TxnDb, key};
+use crate::{Error, Result, TxnDb, key};
+
+/// Pause after a full disk, before a step is tried again.
+const FULL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when
 /// it is given up.
@@ -38,7 +42,7 @@ fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     // A barrier: proposals are applied in order, so behind this one the record is there, or never.
     let mut barrier = WriteBatch::new();
     barrier.delete(Space::Intent, &area::span(RANGE, large.id).lo);
-    block_on(send(db, barrier))?;
+    send(db, &barrier)?;
     match large.committed() {
         Some(ts) => resolve(db, large, ts),
         None => {
@@ -60,19 +64,19 @@ fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     for span in large.spans() {
         let mut rest = Some(span);
         while let Some(span) = rest {
-            rest = move_some(db, large, span, ts)?;
+            rest = patiently(db, || move_some(db, large, span.clone(), ts))?;
         }
     }
     let mut batch = removal(large.id);
     batch.delete(Space::Data, &record::engine_key(RANGE, large.id));
-    block_on(send(db, batch))?;
+    send(db, &batch)?;
     db.participant.large.remove(large.id);
     reclaim(db, large.id)
 }
 
 /// Removes an area that means nothing.
 fn remove_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
-    block_on(send(db, removal(id)))?;
+    send(db, &removal(id))?;
     reclaim(db, id)
 }
 
@@ -129,10 +133,22 @@ fn removal(id: u64) -> WriteBatch {
     batch
 }
 
-async fn send(db: &Arc<TxnDb>, batch: WriteBatch) -> Result<()> {
-    let mut pipeline = Pipeline::new(db.clone());
-    pipeline.send(batch).await?;
-    pipeline.drain().await
+fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
+    patiently(db, || {
+        let mut pipeline = Pipeline::new(db.clone());
+        block_on(pipeline.send(batch.clone()))?;
+        block_on(pipeline.drain())
+    })
+}
+
+/// Waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
+fn patiently<T>(db: &TxnDb, step: impl Fn() -> Result<T>) -> Result<T> {
+    loop {
+        match step() {
+            Err(Error::DiskFull) if !db.backend.is_over() => block_on(db.backend.pause(FULL_PAUSE)),
+            ended => return ended,
+        }
+    }
 }
 
 /// What large transactions left behind when the node stopped: committed ones are resolved, the areas

@@ -172,6 +172,27 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
     }
 }
 
+#[test]
+fn a_large_transaction_is_resolved_although_each_step_meets_a_full_disk_first() {
+    let (node, db) = TestNode::start(&Limits { buffer_bytes: 100, ..Limits::default() });
+    let mut txn = begin(&db);
+    for n in 0..50 {
+        txn.put(key(n), "row".into());
+        block_on(txn.spill_if_needed()).unwrap();
+    }
+    block_on(txn.commit()).unwrap();
+    assert_eq!(db.gauges().large_txns, 1);
+    node.hold(true);
+    std::thread::scope(|scope| {
+        let (jobs, mut is_full) = (scope.spawn(|| node.run_jobs()), true);
+        while !jobs.is_finished() {
+            is_full ^= if is_full { node.refuse_next() } else { node.apply_next() };
+        }
+    });
+    assert_eq!(db.gauges().large_txns, 0);
+    assert!(block_on(db.view(db.snapshot_ts()).get(&key(49))).unwrap().is_some());
+}
+
 /// Gathers rows as a COPY does: runs are written one after the other, and the last one with the end.
 async fn load(txn: &mut Transaction, runs: &[std::ops::Range<u32>]) -> Result<()> {
     let mut load = Load::new(&txn.db.clone(), 1);
