@@ -18,7 +18,7 @@ const MOST_TOLD: usize = 5;
 #[derive(Clone, Debug, Default)]
 pub struct Moment {
     pub at: Option<Ts>,
-    /// The backup to begin with. Without `at`: that one alone.
+    /// The backup to begin with; one that is later than `at` only tells whose history is meant. Without `at`: that one alone.
     pub backup: Option<BackupId>,
     /// Backups of only the database with this name serve too.
     pub database: Option<String>,
@@ -79,6 +79,15 @@ impl<'c> History<'c> {
         way
     }
 
+    /// Whether the two are of different clusters at `ts`.
+    fn rivals(&self, other: &History<'c>, ts: Ts) -> bool {
+        let shared = self.0.iter().zip(&other.0).take_while(|(one, other)| one.stint == other.stint).count();
+        let apart = |history: &History<'c>| history.0[shared.min(history.0.len() - 1)..].to_vec();
+        let (own, theirs) = (apart(self), apart(other));
+        own.iter()
+            .any(|one| theirs.iter().any(|other| are_rivals(one, other, ts) || are_rivals(other, one, ts)))
+    }
+
     fn reach(&self, backup: &Manifest) -> Ts {
         self.from(backup.ts).last().map_or(backup.ts, |(_, _, to)| *to)
     }
@@ -99,32 +108,38 @@ impl<'c> History<'c> {
     }
 }
 
+/// In one cluster no stint writes after a later one has started.
+fn are_rivals(earlier: &Written, later: &Written, ts: Ts) -> bool {
+    let start = later.stint.start;
+    earlier.stint.start < start && start < earlier.end() && start <= ts
+}
+
 impl Contents {
     pub fn plan(&self, moment: &Moment) -> Result<Plan> {
         let serves = |backup: &&Manifest| backup.database.is_none() || backup.database == moment.database;
-        let backups: Vec<&Manifest> = match &moment.backup {
-            None => self.backups.iter().filter(serves).collect(),
-            Some(id) => vec![self.named(id, serves)?],
+        let named = moment.backup.as_ref().map(|id| self.named(id, serves)).transpose()?;
+        let backups: Vec<&Manifest> = match named {
+            Some(named) if moment.at.is_none_or(|at| named.ts.millis() <= at.millis()) => vec![named],
+            _ => self.backups.iter().filter(serves).collect(),
         };
         let Some(newest) = backups.last() else {
             return Err(self.nothing("there is no backup to begin with"));
         };
-        let ts = match (moment.at, &moment.backup) {
+        let ts = match (moment.at, named) {
             (Some(at), _) => at,
-            (None, Some(_)) => newest.ts,
-            // The one that cannot be read may be newer.
-            (None, None) if !self.unreadable.is_empty() => {
-                return Err(self.nothing("the newest state is not known"));
-            }
-            (None, None) => self.stints.values().map(Written::end).fold(newest.ts, Ts::max),
+            (None, Some(named)) => named.ts,
+            (None, None) => self.end()?.max(newest.ts),
         };
-        // A time is given in milliseconds: that of a backup means the backup, if nothing else has it.
         let alone =
             |backup: &Manifest| Ok(Plan { ts: backup.ts, backups: self.chain(backup)?, changes: vec![] });
         if let Some(backup) = backups.iter().rfind(|backup| backup.ts == ts) {
             return alone(backup);
         }
-        match (self.rolled(&backups, ts)?, backups.iter().rfind(|backup| backup.ts.millis() == ts.millis())) {
+        // A time is given in milliseconds: that of a backup means the backup, if nothing else has it.
+        match (
+            self.rolled(&backups, named, ts)?,
+            backups.iter().rfind(|backup| backup.ts.millis() == ts.millis()),
+        ) {
             (Some(plan), _) => Ok(plan),
             (None, Some(backup)) => alone(backup),
             (None, None) => Err(self.nothing(&format!("no backup and archive lead to {}", time(ts)))),
@@ -148,26 +163,37 @@ impl Contents {
         spans
     }
 
-    /// The newest backup from which the archive leads to `ts`, in the newest history that has one.
-    fn rolled(&self, backups: &[&Manifest], ts: Ts) -> Result<Option<Plan>> {
+    /// Of the archive, if that tells which state is the newest.
+    fn end(&self) -> Result<Ts> {
+        // The one that cannot be read may be newer.
+        if !self.unreadable.is_empty() {
+            return Err(self
+                .nothing("the newest state is not known: give a time, or remove the manifest that is lost"));
+        }
+        let stints = self.stints.values();
+        if stints.clone().zip(stints.clone().skip(1)).any(|(one, next)| are_rivals(one, next, Ts::MAX)) {
+            return Err(
+                self.nothing("two clusters have written here: give a time, and a backup of the one you want")
+            );
+        }
+        Ok(stints.map(Written::end).max().unwrap_or_default())
+    }
+
+    /// The newest backup from which the archive leads to `ts`, in a history that has the `named` one.
+    fn rolled(&self, backups: &[&Manifest], named: Option<&Manifest>, ts: Ts) -> Result<Option<Plan>> {
         let histories = self.histories();
-        let mut ways = histories.iter().rev().filter_map(|history| {
+        let wanted = histories.iter().filter(|history| named.is_none_or(|named| history.has(named)));
+        let ways = wanted.filter_map(|history| {
             let leads =
                 |backup: &&&Manifest| backup.ts <= ts && history.has(backup) && history.reach(backup) >= ts;
             let sound = backups.iter().rev().filter(leads).find(|backup| self.chain(backup).is_ok());
             Some((history, *sound.or_else(|| backups.iter().rfind(leads))?))
         });
-        let Some((history, backup)) = ways.next() else { return Ok(None) };
-        // In one cluster no stint writes after a later one has started.
-        let is_foreign = |other: &History<'_>| {
-            history.steps().any(|(own, _)| {
-                let (theirs, own) = (other.last(), own.stint);
-                theirs.stint.start < own.start
-                    && theirs.end() > own.start
-                    && (own.parent.is_none() || own.from < ts)
-            })
-        };
-        if ways.any(|(other, _)| is_foreign(other)) {
+        let ways: Vec<_> = ways.collect();
+        // The stint that ran then has commits that a later one has lost, if its directory was set back.
+        let ran_then = ways.iter().rfind(|(history, _)| history.last().stint.start <= ts);
+        let Some((history, backup)) = ran_then.or(ways.first()) else { return Ok(None) };
+        if ways.iter().any(|(other, _)| history.rivals(other, ts)) {
             return wrong(format!(
                 "two clusters have written here about {}: name a backup that the one you want has taken since they parted",
                 time(ts)

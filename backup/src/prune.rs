@@ -8,6 +8,7 @@ use std::time::Duration;
 use storage::Ts;
 
 use crate::archive::SegmentFile;
+use crate::error::wrong;
 use crate::manifest::BACKUPS;
 use crate::store::Listed;
 use crate::{BackupId, Contents, Manifest, Moment, Repository, Result, Work};
@@ -29,7 +30,7 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
     let mut contents = Contents::read(work, repository)?;
     // Nobody knows what that one needs.
     if let Some(error) = contents.unreadable.pop() {
-        return Err(error);
+        return wrong(format!("nothing is pruned: {error}; remove that file if it is lost"));
     }
     let (kept, archive_from) = needed(&contents, before(now, keep));
     let gone: Vec<&Manifest> =

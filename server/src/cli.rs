@@ -181,7 +181,7 @@ pub struct Restore {
     /// The moment, like '2026-12-23 10:15:07', in UTC unless it has an offset [default: the newest there is]
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Begin with this backup; without --to, restore just that
+    /// Begin with this backup, or follow its cluster; without --to, restore just that
     #[arg(long, value_name = "ID")]
     pub backup: Option<String>,
     /// A file with the passphrase of encrypted backups

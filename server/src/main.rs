@@ -7,6 +7,7 @@ use server::start::{self, StartError};
 use server::{backups, machine, manual, operate, recover};
 use std::io::Write;
 use std::process::ExitCode;
+use std::time::Duration;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -14,6 +15,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
 /// one, and none may wait for another's.
 const MOST_THREADS: usize = 300_000;
+/// How long the end waits for such threads: one may hang on a mounted folder of backups.
+const LAST_THREADS: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
     let result = match Cli::parse().command {
@@ -57,7 +60,7 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;
     let served = runtime.block_on(serve);
-    drop(runtime);
+    runtime.shutdown_timeout(LAST_THREADS);
     server::telemetry::flush();
     served.map_err(|error| error.to_string())
 }

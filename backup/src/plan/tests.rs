@@ -85,7 +85,9 @@ fn a_directory_that_was_set_back_takes_nothing_from_the_history_it_has_left() {
         &[([10, 0, 10, 0], &[20, 30, 40]), ([50, 10, 20, 12], &[55, 60])],
     );
     assert_eq!(told(&all, None, None), "12 10/20<=20 50/55<=60 50/60<=60");
-    assert_eq!(told(&all, Some(38), Some("35")), "12 35 10/40<=38");
+    assert_eq!(told(&all, Some(52), None), "12 10/20<=20 50/55<=52");
+    // What it has lost is still what there was then.
+    assert_eq!(told(&all, Some(38), None), "12 35 10/40<=38");
 }
 
 #[test]
@@ -103,7 +105,9 @@ fn two_clusters_that_write_at_once_are_told_apart_by_a_backup() {
     assert!(told(&all, Some(50), None).starts_with("two clusters have written here"));
     assert_eq!(told(&all, Some(50), Some("42")), "12 42 10/60<=50");
     assert_eq!(told(&all, Some(50), Some("44")), "12 44 30/55<=50");
-    assert_eq!(told(&all, Some(15), None), "12 10/20<=15");
+    assert_eq!(told(&all, Some(25), None), "12 10/20<=25 10/40<=25");
+    assert_eq!(told(&all, Some(33), Some("44")), "12 10/20<=20 30/35<=33");
+    assert!(told(&all, None, None).starts_with("two clusters have written here"));
 }
 
 #[test]

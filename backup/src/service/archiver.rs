@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use storage::Ts;
 use tokio::time::{Instant, sleep, timeout};
-use txn::Feed;
+use txn::{Feed, Window};
 
 use super::{Run, Service};
 use crate::archive::{self, Stint};
+use crate::error::wrong;
 use crate::state::Archived;
 use crate::{Repository, Result, Work};
 
@@ -21,8 +22,12 @@ const QUIET_TURN: Duration = Duration::from_secs(10);
 const REMEMBER_EVERY: Duration = Duration::from_secs(5);
 /// Time for the last segment when the node stops.
 const LAST_TURN: Duration = Duration::from_secs(2);
-/// An archive that has failed for this long begins anew, with a gap: its old versions would fill the disk.
+/// An archive that is this far behind and fails begins anew, with a gap: its old versions would fill the disk. It has to
+/// have failed for a while, too: the node may have been off.
 const PATIENCE: Duration = Duration::from_secs(24 * 3600);
+const A_WHILE: Duration = Duration::from_secs(600);
+/// A turn that takes longer shows as an error until it ends.
+const OVERDUE: Duration = Duration::from_secs(60);
 const STINT_POLL: Duration = Duration::from_millis(10);
 
 struct Archiver {
@@ -32,6 +37,8 @@ struct Archiver {
     begun: Ts,
     /// Away while a segment is written.
     feed: Option<Feed>,
+    /// One that has failed. It is tried again as it is, under the same names, so that tries leave no files behind.
+    window: Option<Window>,
     repository: Option<Repository>,
     written: Option<Instant>,
     remembered: Option<Instant>,
@@ -44,6 +51,15 @@ impl Run {
             sleep(STINT_POLL).await;
         }
         self.now.lock().stint
+    }
+
+    async fn watch(&self, turn: impl Future<Output = Result<()>>) -> Result<()> {
+        let mut turn = std::pin::pin!(turn);
+        if let Ok(ended) = timeout(OVERDUE, &mut turn).await {
+            return ended;
+        }
+        self.tell(&wrong("a segment has taken more than a minute, and is not written yet"));
+        turn.await
     }
 
     /// Logs when failures begin and end.
@@ -112,6 +128,7 @@ impl Archiver {
             stint,
             begun,
             feed: Some(feed),
+            window: None,
             repository: None,
             written: None,
             remembered: None,
@@ -128,19 +145,24 @@ impl Archiver {
         let mut succeeded = Instant::now();
         while self.feed.is_some() {
             let (began, is_last) = (Instant::now(), self.service.stopping.is_cancelled());
-            let turn = self.turn().await;
+            let turn = self.run.clone().watch(self.turn()).await;
             if is_last {
                 break;
             }
             self.run.tell(&turn);
             match turn {
                 Ok(()) => succeeded = began,
-                Err(_) if succeeded.elapsed() > PATIENCE => return false,
+                Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > PATIENCE => return false,
                 Err(_) => {}
             }
             let _ = tokio::time::timeout_at(began + TURN, self.service.stopping.cancelled()).await;
         }
         true
+    }
+
+    fn lag(&self) -> Duration {
+        let until = self.feed.as_ref().map_or(Ts::MAX, Feed::from);
+        Duration::from_millis(self.service.db.clock().millis().saturating_sub(until.millis()))
     }
 
     async fn turn(&mut self) -> Result<()> {
@@ -149,7 +171,10 @@ impl Archiver {
             return Ok(());
         }
         self.written = None;
-        let window = feed.cut().await?;
+        let window = match self.window.take() {
+            Some(window) => window,
+            None => feed.cut().await?,
+        };
         let until = window.to();
         self.write(window).await?;
         self.written = Some(Instant::now());
@@ -161,14 +186,14 @@ impl Archiver {
         Ok(())
     }
 
-    async fn write(&mut self, window: txn::Window) -> Result<()> {
+    async fn write(&mut self, window: Window) -> Result<()> {
         let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
             return Ok(());
         };
         let (stint, place, features) =
             (self.stint, self.run.schedule.place.clone(), self.service.features.clone());
         let written;
-        (written, self.feed, self.repository) = Work::run(move |work| {
+        (written, self.feed, self.window, self.repository) = Work::run(move |work| {
             let mut write = || {
                 let open = match repository.take() {
                     Some(open) if open.is_there(work)? => open,
@@ -176,8 +201,12 @@ impl Archiver {
                 };
                 archive::write(work, repository.insert(open), stint, &feed, &window)
             };
-            let written = write().map(|()| feed.pass(window));
-            Ok((written, Some(feed), repository))
+            let (written, mut failed) = (write(), None);
+            match written {
+                Ok(()) => feed.pass(window),
+                Err(_) => failed = Some(window),
+            }
+            Ok((written, Some(feed), failed, repository))
         })
         .await?;
         written

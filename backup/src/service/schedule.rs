@@ -29,7 +29,11 @@ pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
         match failure {
             None => retry = RETRY.0,
             Some(error) => {
-                tracing::error!(schedule = run.schedule.name, error, "a scheduled backup has failed");
+                tracing::error!(
+                    schedule = run.schedule.name,
+                    error,
+                    "a scheduled backup, or the pruning after it, has failed"
+                );
                 tokio::time::sleep(retry).await;
                 retry = RETRY.1.min(retry * 2);
             }
@@ -50,7 +54,11 @@ async fn due(service: &Service, run: &Run) -> Option<Due> {
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     let (place, incremental) = (run.schedule.place.clone(), matches!(due, Due::Incremental));
     let schedule = Some(run.schedule.id);
-    service.take(Order { place: place.clone(), incremental, database: None, pid: None, schedule }).await?;
+    let taken =
+        service.take(Order { place: place.clone(), incremental, database: None, pid: None, schedule }).await;
+    // Also after a failure: the location may be full.
     let (features, now, keep) = (service.features.clone(), service.db.clock(), run.schedule.keep);
-    Work::run(move |work| prune(work, &Repository::open(work, &place, features)?, now, keep)).await.map(drop)
+    let pruned =
+        Work::run(move |work| prune(work, &Repository::open(work, &place, features)?, now, keep)).await;
+    taken.and(pruned).map(drop)
 }

@@ -37,15 +37,22 @@ pub(super) async fn schedule(client: &Client, location: &str) {
 
 /// A time behind all commits so far and before all later ones.
 async fn now(client: &Client) -> String {
-    // Commits bear the time of the oracle, which is ahead of the clock for a moment after a start.
     client.batch_execute("SELECT pg_sleep(0.02)").await.unwrap();
     value(client, "SELECT clock_timestamp()").await
 }
 
-async fn archived(client: &Client, time: &str) {
-    client.batch_execute("SELECT pg_sleep(0.02); CREATE TABLE later (); DROP TABLE later").await.unwrap();
-    let is_there = format!("SELECT archived_until > '{time}' FROM pg_backup_schedules");
-    comes("the archive", async || (value(client, &is_there).await == "t").then_some(())).await;
+/// Waits until the archive has all commits so far: for two segments, since one may be under way. The clock cannot tell, for
+/// timestamps are ahead of it after a failover.
+pub(super) async fn archived(client: &Client) {
+    let until = "SELECT archived_until FROM pg_backup_schedules";
+    for _ in 0..2 {
+        let before = value(client, until).await;
+        client
+            .batch_execute("CREATE TABLE IF NOT EXISTS ticks (); INSERT INTO ticks DEFAULT VALUES")
+            .await
+            .unwrap();
+        comes("the archive", async || (value(client, until).await != before).then_some(())).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,7 +67,7 @@ async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() 
     client.batch_execute("INSERT INTO t (n) VALUES (20)").await.unwrap();
     let before = now(&client).await;
     client.batch_execute("SELECT pg_sleep(0.02); TRUNCATE t; INSERT INTO t (n) VALUES (300)").await.unwrap();
-    archived(&client, &now(&client).await).await;
+    archived(&client).await;
     server.kill();
 
     assert_eq!(desk.restored("then", &["--to", &before], "SELECT sum(n) FROM t").await, "21");

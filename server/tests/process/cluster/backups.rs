@@ -1,8 +1,8 @@
 //! A schedule belongs to the cluster, not to its leader.
 
 use super::nodes::Nodes;
-use crate::process::backups::schedule;
-use crate::process::harness::{Server, comes, run, value};
+use crate::process::backups::{archived, schedule};
+use crate::process::harness::{Server, run, value};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_leader_goes_on_with_the_archive_without_a_gap() {
@@ -15,10 +15,8 @@ async fn the_next_leader_goes_on_with_the_archive_without_a_gap() {
     nodes.kill(leader);
     nodes.leader().await;
     let client = nodes.client(follower).await;
-    let time = value(&client, "INSERT INTO t VALUES (20); COMMIT; SELECT clock_timestamp()").await;
-    let is_there =
-        format!("INSERT INTO t VALUES (0); SELECT archived_until > '{time}' FROM pg_backup_schedules");
-    comes("the archive", async || (value(&client, &is_there).await == "t").then_some(())).await;
+    client.batch_execute("INSERT INTO t VALUES (20)").await.unwrap();
+    archived(&client).await;
 
     run(&["backup", "verify", &location]).unwrap();
     run(&["restore", "--from", &location, "--data-dir", &data]).unwrap();
