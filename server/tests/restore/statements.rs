@@ -11,7 +11,7 @@ async fn a_backup_answers_one_row_by_both_protocols() {
     assert_eq!((full.len(), full[1]), (5, "full"));
     assert!(full[3].parse::<i64>().unwrap() > 500);
 
-    db.run("delete from t where a > 490").await;
+    db.run("insert into t select generate_series(501, 510)").await;
     let again = format!("backup database postgres to {shelf} with (incremental)");
     let row = db.client.query_one(&again, &[]).await.unwrap();
     let names: Vec<&str> = row.columns().iter().map(|column| column.name()).collect();
@@ -23,7 +23,7 @@ async fn a_backup_answers_one_row_by_both_protocols() {
     db.run(&format!("restore table t as oldest from {shelf} with (backup = '{}')", full[0])).await;
     assert_eq!(
         db.rows("select (select count(*) from oldest), (select count(*) from newest)").await,
-        "500|490"
+        "500|510"
     );
     assert_eq!(db.rows("select count(*) from pg_stat_progress_backup").await, "0");
     site.stop().await;

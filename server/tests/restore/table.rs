@@ -164,19 +164,22 @@ async fn in_another_cluster_everything_is_found_by_name() {
         ("42704 the table needs type \"public.mood\"", "create type mood as enum ('glad')"),
         (
             "42804 the table needs type \"public.mood\"",
-            "alter type mood add value 'sad'; create type pair as (m mood)",
-        ),
-        (
-            "42804 the table needs type \"public.pair\"",
-            "alter type pair add attribute n int; create domain small as text",
+            "alter type mood add value 'sad'; create domain small as text",
         ),
         (
             "42804 the table needs type \"public.small\"",
             "drop domain small; create domain small as int constraint low check (value < 9)",
         ),
         ("42883", "create function twice(int) returns int immutable language sql as 'select $1 + $1 + 1'"),
-        ("42P01 the table needs relation \"public.member\"", "create table member (name text)"),
-        ("42703 cannot restore policy", "drop table member; create table member (n int, name text)"),
+        (
+            "42P01 the table needs relation \"public.member\"",
+            "create table member (name text); create type pair as (m mood)",
+        ),
+        ("42804 the table needs type \"public.pair\"", "alter type pair add attribute n int"),
+        (
+            "42703 cannot restore policy",
+            "drop table member; create table member (n int, name text); grant select on member to bob",
+        ),
         ("23514", "alter domain small drop constraint low; insert into member values (20, 'bob')"),
     ] {
         db.refuses(&restore, error).await;
