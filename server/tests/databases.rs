@@ -73,3 +73,30 @@ async fn a_copy_keeps_its_statistics_and_its_prepared_transactions() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
+    let (dir, shelf) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let server = start(options(dir.path())).await;
+    let (client, shelf) = (connect(&server).await, shelf.path().display());
+    for statement in [
+        "create table big (id int primary key, a int unique, b int unique, pad text)",
+        "insert into big select g, g, g, repeat('x', 400) from generate_series(1, 30000) g",
+        &format!("backup cluster to '{shelf}'"),
+        "create database copied template postgres",
+        &format!("restore database postgres as restored from '{shelf}'"),
+        "drop table big",
+        &format!("restore table big from '{shelf}'"),
+    ] {
+        ask(&client, statement).await.unwrap();
+    }
+    for database in ["copied", "restored", "postgres"] {
+        let client = connect_to(&server, database).await;
+        assert_eq!(one(&client, "select count(pad) from big").await, "30000", "{database}");
+        for column in ["id", "a", "b"] {
+            let ends = format!("select count(pad) from big where {column} in (1, 15000, 30000)");
+            assert_eq!(one(&client, &ends).await, "3", "{database}: {column}");
+        }
+    }
+    server.shutdown().await.unwrap();
+}

@@ -66,7 +66,8 @@ pub(super) async fn copy_rows(
     copy_span(image, &storage_of(from), &wanted, &storage_of(to), cx).await
 }
 
-/// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise.
+/// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie
+/// within one index: a load finds where it has written from the first and last key under each number.
 pub(super) async fn copy_span(
     image: &dyn Image,
     from: &Span,
@@ -74,15 +75,16 @@ pub(super) async fn copy_span(
     to: &Span,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let mut filler = Filler::new(cx, vec![Oid::NONE]);
+    let mut filler = Filler::new(cx, vec![Oid::NONE; wanted.len()]);
     let mut scan = image.scan(from.clone());
     let (mut block, mut key) = (KvBlock::default(), vec![]);
     while scan.next_block(&mut block).await? {
-        for (old, row) in block.iter().filter(|(key, _)| wanted.iter().any(|start| key.starts_with(start))) {
+        for (old, row) in block.iter() {
+            let Some(index) = wanted.iter().position(|start| old.starts_with(start)) else { continue };
             key.clear();
             key.extend_from_slice(&to.lo);
             key.extend_from_slice(&old[from.lo.len()..]);
-            filler.push(0, &key, row, false);
+            filler.push(index, &key, row, false);
         }
         filler.write_if_full(cx).await?;
     }
