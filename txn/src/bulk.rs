@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 
 use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
+use crate::key::index_prefix;
 use crate::large::area::AreaKeys;
 use crate::large::claims::Claim;
 use crate::large::files::Files;
@@ -249,8 +250,12 @@ impl Load {
         let at = txn.buffer.write().spilled_run();
         for index in run.get().indexes() {
             let mut writes = run.get().index(index);
-            let ends = [writes.next(), writes.next_back()];
-            large.include(ends.into_iter().flatten().map(|write| write.key));
+            let ends = [writes.next(), writes.next_back()].map(|end| end.map(|write| write.key));
+            if let [Some(first), Some(last)] = ends {
+                // What lies between the ends of two indexes would not be committed.
+                assert_eq!(index_prefix(first), index_prefix(last), "each index of a run has its own number");
+            }
+            large.include(ends.into_iter().flatten());
         }
         let end = txn.buffer.read().position();
         large.reaches(end);
