@@ -39,6 +39,7 @@ HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
 SPEED_ARGS ?=
+BACKUP_ARGS ?= --store folder,s3 --missing-limit 5
 # PostgreSQL 15, made by `initdb --locale=C`: the judge of `make kernel-diff`.
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
@@ -50,6 +51,7 @@ OLDER      ?=
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
+.PHONY: backups
 .PHONY: test-cluster failover partitions cluster-speed
 
 help: ## this list
@@ -76,6 +78,7 @@ help: ## this list
 	@echo "make failover       three nodes under load: kill -9, SIGSTOP, a hanging disk, rolling restarts (FAILOVER_ARGS=...), 20 minutes"
 	@echo "make partitions     histories through three nodes whose network is cut; needs root (PARTITION_ARGS=...), 5 minutes"
 	@echo "make cluster-speed  three nodes beside PostgreSQL 15 with two standbys; TPC-H on followers (SPEED_ARGS=...), 10 minutes"
+	@echo "make backups        restores to random seconds and after kill -9, from a folder and S3 (BACKUP_ARGS=...), 25 minutes"
 	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
 	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
@@ -131,7 +134,7 @@ test: ## everything CI runs
 	@echo "  26 min  RocksDB, clippy and the release build, all targets, warnings are errors"
 	@echo "  12 min  unit, property, golden and model tests of every crate"
 	@echo "   2 min  SQL suites on the built binary, on both executors"
-	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers"
+	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups"
 	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
@@ -161,6 +164,7 @@ test-smoke:
 	$(REL)/histories --binary $(PHANTOMDB) --kills 1
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
+	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 50000 --dropped-rows 20000
 
 test-cluster:
 	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
@@ -210,6 +214,10 @@ partitions: build
 
 cluster-speed: build
 	$(REL)/cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
+
+backups: build
+	@scripts/setup.sh backups
+	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/phantomdb/minio/bin" $(REL)/backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
 
 bad-input: build
 	$(REL)/bad-input --binary $(PHANTOMDB)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
 # With the argument `clients`, also what the applications in clients/ run on; with `deploy`, what k8s/test runs on; with
-# `package` and `test-package`, the tools of those targets.
+# `package`, `test-package` and `backups`, the tools of those targets.
 set -eu
 
 missing=""
@@ -25,7 +25,7 @@ esac
 have_libclang || missing="$missing libclang-dev"           # RocksDB's bindings are generated from its header
 command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
-if [ "${1:-}" = clients ] || [ "${1:-}" = deploy ]; then
+if [ "${1:-}" = clients ] || [ "${1:-}" = deploy ] || [ "${1:-}" = backups ]; then
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
 fi
 if [ "${1:-}" = deploy ]; then
@@ -41,6 +41,17 @@ if [ "${1:-}" = package ]; then
 fi
 if [ "${1:-}" = test-package ]; then
     command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"
+fi
+if [ "${1:-}" = backups ]; then
+    [ -x /usr/lib/postgresql/15/bin/pgbench ] || missing="$missing postgresql-15"
+    minio=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/minio
+    if ! command -v minio >/dev/null 2>&1 && [ ! -x "$minio/bin/minio" ]; then
+        if command -v micromamba >/dev/null 2>&1; then
+            micromamba create -q -y -p "$minio" --override-channels -c conda-forge minio-server
+        else
+            echo "setup: --store s3 needs minio; install it, or micromamba, which then fetches it" >&2
+        fi
+    fi
 fi
 
 [ -z "$missing" ] && exit 0

@@ -7,6 +7,7 @@
 //!   `src/bin/crash-loop.rs` (kill -9) and `src/bin/powercut.rs` (lost page cache, see [`powercut`] and [`shim`])
 //!   run it.
 //! - [`failover`] strikes the nodes of a cluster under that bank; `src/bin/failover.rs` runs it.
+//! - [`backups`] restores what was backed up under load and kill -9; `src/bin/backups.rs` runs it.
 //! - [`speed`] measures what a cluster costs; `src/bin/cluster-speed.rs` runs it.
 //! - [`cancels`] ends commits of every kind at random moments; `crash-loop` runs it after its rounds.
 //! - [`histories`] checks what isolation levels promise, under kill -9 and partitions too; `src/bin/histories.rs` runs it.
@@ -18,6 +19,7 @@
 //! - `src/bin/cliffs.rs` repeats work that leaves garbage behind.
 //! - `src/bin/with-server.rs` runs any command beside a fresh server or cluster.
 
+pub mod backups;
 pub mod cancels;
 pub mod cpu;
 pub mod dialog;

@@ -74,13 +74,19 @@ pub fn initialize(program: &Path, target: &Target, scale: u32, steps: &str) -> R
 
 /// Runs one cell.
 pub fn run(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Result<Outcome, String> {
+    let output = checked(&mut command(program, target, cell, seconds))?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    parse(&text).ok_or_else(|| format!("pgbench printed something unknown:\n{text}"))
+}
+
+/// The command line of one cell.
+pub(crate) fn command(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Command {
     let mut command = connect(program, target);
     let threads = cell.clients.min(2);
     command.args(["-n", "-b", &name(cell.script), "-M", &name(cell.protocol)]);
     command.args(["-c", &cell.clients.to_string(), "-j", &threads.to_string(), "-T", &seconds.to_string()]);
-    let output = checked(command.arg(&target.database))?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    parse(&text).ok_or_else(|| format!("pgbench printed something unknown:\n{text}"))
+    command.arg(&target.database);
+    command
 }
 
 fn connect(program: &Path, target: &Target) -> Command {
@@ -88,6 +94,9 @@ fn connect(program: &Path, target: &Target) -> Command {
     command.args(["-h", &target.host, "-p", &target.port.to_string(), "-U", &target.user]);
     if let Some(password) = &target.password {
         command.env("PGPASSWORD", password);
+    }
+    if !target.options.is_empty() {
+        command.env("PGOPTIONS", &target.options);
     }
     command
 }

@@ -15,6 +15,8 @@ pub struct Run {
     pub latency_ms: f64,
     /// Server processor time per transaction in microseconds, the whole process tree.
     pub cpu_us: f64,
+    /// Transactions done.
+    pub transactions: u64,
     /// Transactions that failed.
     pub failed: u64,
 }
@@ -88,7 +90,7 @@ mod tests {
     use super::*;
 
     fn run(tps: f64) -> Run {
-        Run { tps, latency_ms: 1.0, cpu_us: 10.0, failed: 0 }
+        Run { tps, latency_ms: 1.0, cpu_us: 10.0, transactions: 1, failed: 0 }
     }
 
     #[test]

@@ -33,6 +33,7 @@ impl Side {
             tps: outcome.tps,
             latency_ms: outcome.latency_ms,
             cpu_us: cpu().saturating_sub(before).as_secs_f64() * 1e6 / outcome.transactions.max(1) as f64,
+            transactions: outcome.transactions,
             failed: outcome.failed,
         })
     }

@@ -35,8 +35,12 @@ mod tests {
     #[test]
     fn a_commit_that_was_under_way_is_no_resumption() {
         let (zero, ms) = (Instant::now(), Duration::from_millis);
-        let commits = [(0, 5), (95, 102), (99, 700), (690, 710), (720, 730)]
-            .map(|(began, ended)| Commit { began: zero + ms(began), ended: zero + ms(ended) });
+        let commits = [(0, 5), (95, 102), (99, 700), (690, 710), (720, 730)].map(|(began, ended)| Commit {
+            client: 0,
+            seq: 0,
+            began: zero + ms(began),
+            ended: zero + ms(ended),
+        });
         assert_eq!(resumed(&commits, zero + ms(100)), Some(ms(610)));
         assert_eq!(resumed(&commits, zero + ms(721)), None);
         assert_eq!(longest_gap(&commits, zero + ms(100), zero + ms(800)), ms(598));

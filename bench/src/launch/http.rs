@@ -11,7 +11,12 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
 /// Whether `/ready` answers 200.
 pub fn is_ready(address: SocketAddr) -> bool {
-    get(address, "/ready").is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
+    is_ok(address, "/ready")
+}
+
+/// Whether a path answers 200.
+pub(super) fn is_ok(address: SocketAddr, path: &str) -> bool {
+    get(address, path).is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
 }
 
 /// One reading of `/metrics`.

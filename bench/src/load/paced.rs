@@ -33,6 +33,9 @@ pub enum Reconnect {
 /// An acknowledged transfer: when its BEGIN was sent and when its COMMIT was answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Commit {
+    pub client: usize,
+    /// Of its line in the ledger.
+    pub seq: i64,
     pub began: Instant,
     pub ended: Instant,
 }
@@ -184,11 +187,11 @@ impl Client<'_> {
             none => none.insert(connect(&self.load.targets[self.at]).map_err(|e| (Stage::Connecting, e))?),
         };
         loop {
-            let began = Instant::now();
-            match send(wire, self.id, self.state.seq + 1) {
+            let (began, seq) = (Instant::now(), self.state.seq + 1);
+            match send(wire, self.id, seq) {
                 Ok(()) => {
                     let mut seen = self.load.seen();
-                    seen.commits.push(Commit { began, ended: Instant::now() });
+                    seen.commits.push(Commit { client: self.id, seq, began, ended: Instant::now() });
                     break;
                 }
                 Err((_, error))
