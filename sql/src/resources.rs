@@ -1,6 +1,6 @@
 //! Memory and threads that all statements of a node share.
 //!
-//! - `engine`: DataFusion's runtime and threads; `error` carries SQLSTATEs through it.
+//! - `engine`: DataFusion's runtime and threads; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
 //! - `memory`: the one pool; `columns`: what scans keep in it; `held`: rows that statements keep for later.
 //! - `aside`: where work runs that may compute for long.
 
@@ -10,6 +10,7 @@ pub(crate) mod engine;
 pub(crate) mod error;
 mod held;
 pub(crate) mod memory;
+mod push_down;
 
 pub use aside::Aside;
 pub use engine::Engine;

@@ -4,6 +4,7 @@
 use super::aside::Aside;
 use super::error::from_df;
 use super::memory::QueryMemory;
+use super::push_down::PushDown;
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
@@ -13,7 +14,7 @@ use datafusion::execution::disk_manager::DiskManagerBuilder;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::session_state::SessionStateBuilder;
-use datafusion::optimizer::Optimizer;
+use datafusion::optimizer::{Optimizer, OptimizerRule};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
 use datafusion::prelude::SessionConfig;
@@ -256,6 +257,8 @@ fn state(
     // Joins keep the order that `lower::order` gave them.
     let mut rules = Optimizer::new().rules;
     rules.retain(|rule| rule.name() != "eliminate_cross_join");
+    let own: Arc<dyn OptimizerRule + Send + Sync> = Arc::new(PushDown::default());
+    rules.iter_mut().filter(|rule| rule.name() == own.name()).for_each(|rule| *rule = own.clone());
     SessionStateBuilder::new()
         .with_optimizer_rules(rules)
         .with_config(config)

@@ -1,0 +1,49 @@
+//! DataFusion's rule that moves conditions below joins, without its one wrong step.
+//!
+//! From `a.x = b.x AND f(a.x)` it infers `f(b.x)`, also where `f` has effects: they would then happen for rows of `b` that
+//! nobody has asked about. It infers only over keys that are bare columns, so in such a plan they wear an alias meanwhile.
+//! This can go when `infer_join_predicates` passes over volatile conditions.
+
+use datafusion::common::Result;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::optimizer::push_down_filter::PushDownFilter;
+use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+#[derive(Debug, Default)]
+pub(super) struct PushDown(PushDownFilter);
+
+impl OptimizerRule for PushDown {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+        let push =
+            |plan: LogicalPlan| plan.transform_down_with_subqueries(|node| self.0.rewrite(node, config));
+        if !plan.exists(|node| Ok(condition(node).is_some_and(Expr::is_volatile)))? {
+            return push(plan);
+        }
+        push(with_keys(plan, |key| key.alias("key"))?)?.map_data(|plan| with_keys(plan, Expr::unalias))
+    }
+}
+
+fn condition(node: &LogicalPlan) -> Option<&Expr> {
+    match node {
+        LogicalPlan::Filter(filter) => Some(&filter.predicate),
+        LogicalPlan::Join(join) => join.filter.as_ref(),
+        _ => None,
+    }
+}
+
+/// Changes the left side of each equality of each join.
+fn with_keys(plan: LogicalPlan, change: impl Fn(Expr) -> Expr) -> Result<LogicalPlan> {
+    let changed = plan.transform_down(|node| match node {
+        LogicalPlan::Join(mut join) => {
+            join.on = join.on.into_iter().map(|(left, right)| (change(left), right)).collect();
+            Ok(Transformed::yes(LogicalPlan::Join(join)))
+        }
+        other => Ok(Transformed::no(other)),
+    });
+    Ok(changed?.data)
+}
