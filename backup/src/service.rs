@@ -121,9 +121,10 @@ impl Service {
     pub async fn remove_schedule(self: &Arc<Self>, id: u32) -> Result<bool> {
         let service = self.clone();
         ToTheEnd::new(async move {
-            let remove = service
-                .state
-                .change(move |state| Ok(state.schedules.retain(|other| other.schedule.id != id)));
+            let remove = service.state.change(move |state| {
+                state.schedules.retain(|other| other.schedule.id != id);
+                Ok(())
+            });
             remove.await?;
             Ok(service.runs.lock().remove(&id).map(|run| run.removed.cancel()).is_some())
         })

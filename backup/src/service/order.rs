@@ -88,7 +88,12 @@ impl Service {
 
         let full = last.filter(|_| backup.parent.is_some()).map_or(ts, |last| last.full);
         let last = Last { target, id: backup.id.clone(), ts, full };
-        self.state.change(|state| Ok(state.remember(last))).await?;
+        self.state
+            .change(|state| {
+                state.remember(last);
+                Ok(())
+            })
+            .await?;
         let (id, incremental) = (&backup.id.0, backup.parent.is_some());
         tracing::info!(location, id, incremental, bytes = backup.bytes(), "a backup is complete");
         Ok(backup)
