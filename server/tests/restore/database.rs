@@ -81,22 +81,17 @@ async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
     let roles = last.parse::<u32>().unwrap() - 16383;
     db.run(&(0..roles).map(|n| format!("create role r{n};")).collect::<String>()).await;
     db.run("alter role r5 rename to bob").await;
-    assert_eq!(
-        db.run(&format!("restore database shop from {shelf}")).await,
-        [
-            "role \"ann\" of the backup does not exist",
-            "function \"whose\" is granted to nobody: it would run with the rights of its new owner",
-            "view \"shown\" is granted to nobody: it would run with the rights of its new owner",
-        ]
-    );
+    let restore = format!("restore database shop from {shelf}");
+    db.refuses(&restore, "42704 role \"ann\" does not exist, and owns").await;
+    db.run("alter role r6 rename to ann").await;
+    assert_eq!(db.run(&restore).await, [""; 0]);
     let shop = here.session("shop").await;
     assert_works(&shop).await;
     let count = "select count(*) from pg_roles";
     assert_eq!(shop.rows(count).await, db.rows(count).await);
     let large = "select lomowner::regrole, lomacl from pg_largeobject_metadata";
-    assert_eq!(shop.rows(large).await, "postgres|{postgres=rw/postgres,bob=r/postgres}");
-    shop.refuses("set role bob; select whose()", "42501").await;
-    shop.refuses("set role bob; table shown", "42501").await;
+    assert_eq!(shop.rows(large).await, "ann|{ann=rw/ann,bob=r/ann}");
+    assert_eq!(shop.rows("set role bob; select whose()").await, "ann");
     here.stop().await;
 }
 

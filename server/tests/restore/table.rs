@@ -164,18 +164,25 @@ async fn in_another_cluster_everything_is_found_by_name() {
         ("42704 the table needs type \"public.mood\"", "create type mood as enum ('glad')"),
         (
             "42804 the table needs type \"public.mood\"",
-            "alter type mood add value 'sad'; create domain small as text",
+            "alter type mood add value 'sad'",
+        ),
+        (
+            "42804 the table needs type \"public.mood\"",
+            "drop type mood; create type mood as enum ('glad'); alter type mood add value 'sad' before 'glad';
+             create domain small as text",
         ),
         (
             "42804 the table needs type \"public.small\"",
             "drop domain small; create domain small as int constraint low check (value < 9)",
         ),
-        ("42883", "create function twice(int) returns int immutable language sql as 'select $1 + $1 + 1'"),
+        ("42883", "create function twice(int) returns int immutable language sql as 'select $1 + $1 + 1'; alter function twice owner to dan"),
+        ("42804 the table needs function \"public.twice\"", "alter function twice owner to postgres"),
         (
             "42P01 the table needs relation \"public.member\"",
             "create table member (name text); create type pair as (m mood)",
         ),
         ("42804 the table needs type \"public.pair\"", "alter type pair add attribute n int"),
+        ("42704 role \"ann\" does not exist, and owns", "create role ann"),
         (
             "42703 cannot restore policy",
             "drop table member; create table member (n int, name text); grant select on member to bob",
@@ -188,17 +195,16 @@ async fn in_another_cluster_everything_is_found_by_name() {
     assert_eq!(
         db.run(&restore).await,
         [
-            "role \"ann\" of the backup does not exist",
             "role \"cyd\" of the backup does not exist",
             "policy \"of_cyd\" of table \"diary\" is left out: none of its roles exists",
         ]
     );
     let rights = "select relowner::regrole, relacl from pg_class where relname = 'diary'";
-    assert_eq!(db.rows(rights).await, "postgres|{postgres=arwdDxt/postgres,bob=r/postgres}");
+    assert_eq!(db.rows(rights).await, "ann|{ann=arwdDxt/ann,bob=r/ann}");
     db.run("alter type mood rename value 'glad' to 'merry'").await;
     assert_eq!(
         db.rows("select * from diary order by m").await,
-        "merry|null|null|20|b sad|{merry,sad}|(merry,1)|1|A"
+        "sad|{merry,sad}|(merry,1)|1|A merry|null|null|20|b"
     );
     assert_eq!(
         db.rows("select n from diary where m = 'sad' and ms = '{merry,sad}' and p = '(merry,1)'::pair").await,
@@ -221,5 +227,19 @@ async fn a_policy_that_would_lose_its_meaning_refuses_the_new_name() {
     db.run(&format!("backup cluster to {shelf}")).await;
     db.refuses(&format!("restore table t as u from {shelf}"), "42P01 cannot restore policy \"own\"").await;
     db.run(&format!("restore table t as other.t from {shelf}")).await;
+    site.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_over_an_enum_that_no_column_has_follows_its_labels() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let key = "(case when s = 'a' then 'a'::e else 'b'::e end)";
+    db.run(&format!("create type e as enum ('a', 'b'); create table t (s text); create index on t ({key})"))
+        .await;
+    db.run("insert into t values ('a'), ('b')").await;
+    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run("drop table t; drop type e; create type e as enum ('new', 'a', 'b')").await;
+    db.run(&format!("restore table t from {shelf}")).await;
+    assert_eq!(db.rows(&format!("set enable_seqscan = off; select s from t where {key} = 'a'")).await, "a");
     site.stop().await;
 }

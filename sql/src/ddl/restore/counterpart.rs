@@ -3,6 +3,8 @@
 use super::oids::Renumbering;
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TypeDefinition, schema_name};
 use crate::oid::derived;
+use crate::privilege::Object;
+use crate::privilege::member::is_superuser;
 use crate::registry::{RangeRow, extension};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -10,6 +12,8 @@ use crate::{Oid, Result, SqlError, SqlState};
 pub(super) struct Counterparts<'c> {
     pub(super) then: &'c CatalogSnapshot,
     pub(super) here: &'c CatalogSnapshot,
+    /// Of the table, in the backup.
+    pub(super) owner: Oid,
     /// Gets each one that is found, and the types inside of types.
     pub(super) oids: &'c mut Renumbering,
 }
@@ -70,7 +74,18 @@ impl Counterparts<'_> {
             (old, Some(new)) if std::mem::discriminant(old) == std::mem::discriminant(new) => None,
             _ => Some(OTHER_KIND.to_owned()),
         };
-        difference.map_or(Ok(found), |detail| Err(self.changed(object, detail)))
+        difference
+            .or_else(|| self.stranger(object, found))
+            .map_or(Ok(found), |detail| Err(self.changed(object, detail)))
+    }
+
+    /// Anybody may have made an object of that name, and its code would run for whoever uses the table.
+    fn stranger(&self, old: &Descriptor, found: Oid) -> Option<String> {
+        let (then, here) = (self.then, self.here);
+        let (before, now) = (Object::of(old)?.owner, here.role_by_oid(Object::of(here.get(found)?)?.owner)?);
+        let was = |role: Oid| then.role_by_oid(role).is_some_and(|role| role.name == now.name);
+        let is_trusted = was(before) || was(self.owner) || is_superuser(here, now.oid);
+        (!is_trusted).then(|| format!("It belongs to another role, \"{}\".", now.name))
     }
 
     fn overload(&mut self, function: &FunctionDescriptor, schema: Option<Oid>) -> Result<Option<Oid>> {
@@ -79,7 +94,7 @@ impl Counterparts<'_> {
         Ok(all.find(|other| other.arg_types() == args).map(|found| found.oid))
     }
 
-    /// Why a type cannot hold the values of the backup's. Labels of enums may stand in any order, beside others.
+    /// Why a type cannot hold the values of the backup's. An enum may have more labels; partitions and checks need their order.
     fn difference(
         &mut self,
         old: (Oid, &TypeDefinition),
@@ -90,7 +105,11 @@ impl Counterparts<'_> {
             (TypeDefinition::Enum { labels: then, .. }, TypeDefinition::Enum { labels, .. }) => then
                 .iter()
                 .find(|label| !labels.contains(label))
-                .map(|label| format!("It lacks the label \"{label}\".")),
+                .map(|label| format!("It lacks the label \"{label}\"."))
+                .or_else(|| {
+                    let is_in_order = labels.iter().filter(|label| then.contains(label)).eq(then);
+                    (!is_in_order).then(|| "Its labels are in another order.".to_owned())
+                }),
             (TypeDefinition::Domain(then), TypeDefinition::Domain(here)) => {
                 (!self.is_same(then.base, here.base)?).then(|| "It is a domain over another type.".to_owned())
             }

@@ -43,7 +43,7 @@ pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_
             _ => {}
         }
         oids.apply(&mut object);
-        roles.apply(&mut object);
+        roles.apply(&mut object)?;
         here.put(object.clone());
         add_elsewhere(object, cx)?;
     }
@@ -90,7 +90,7 @@ async fn add_database(
     let oid = cx.node.next_oid().await?;
     let mut new = Descriptor::Database(DatabaseDescriptor { oid, name: name.to_owned(), ..old.clone() });
     oids.apply(&mut new);
-    roles.apply(&mut new);
+    roles.apply(&mut new)?;
     change::add(cx, new).await?;
     Ok(oid)
 }
@@ -124,10 +124,10 @@ async fn add_owners(
         for (key, row) in block.iter() {
             cx.node.options.requirements.require(&LARGE_OBJECTS_FEATURE)?;
             let mut object = LargeObject::decode(row)?;
+            object.owner = roles.owner(object.owner)?;
             if let Some(items) = &mut object.acl {
                 roles.privileges(items, object.owner);
             }
-            object.owner = roles.owner(object.owner);
             filler.push(0, &[&to.lo[..], &key[from.lo.len()..]].concat(), &object.encode()?, false);
         }
         filler.write_if_full(cx).await?;

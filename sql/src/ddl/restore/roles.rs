@@ -1,19 +1,19 @@
 //! A role of the backup is the role of the same name here; the built-in ones are themselves.
 //!
-//! What belonged to a role that is gone belongs to the current user, and what was granted to it is forgotten.
+//! What was granted to a role that is gone is forgotten. What belonged to it is refused: its triggers, views and functions
+//! would run with the rights of whoever took it over.
 
 use super::notice;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
 use crate::ddl::owner::rename_in;
 use crate::exec::access::ExecContext;
-use crate::{Oid, SqlError};
+use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(super) struct Roles<'s> {
     then: &'s CatalogSnapshot,
     here: Arc<CatalogSnapshot>,
-    current: Oid,
     /// Those that were asked for and are not here.
     gone: BTreeSet<Oid>,
     notices: Vec<SqlError>,
@@ -22,7 +22,7 @@ pub(super) struct Roles<'s> {
 impl<'s> Roles<'s> {
     pub(super) fn new(then: &'s CatalogSnapshot, cx: &ExecContext<'_>) -> Roles<'s> {
         let here = cx.txn.catalog().shared().clone();
-        Roles { then, here, current: cx.info.role, gone: BTreeSet::new(), notices: vec![] }
+        Roles { then, here, gone: BTreeSet::new(), notices: vec![] }
     }
 
     /// `Oid::NONE`, which is PUBLIC, stays.
@@ -47,21 +47,29 @@ impl<'s> Roles<'s> {
         })
     }
 
-    pub(super) fn owner(&mut self, then: Oid) -> Oid {
-        self.find(then).unwrap_or(self.current)
+    fn name(&self, role: Oid) -> String {
+        self.then.role_by_oid(role).map_or_else(|| role.to_string(), |role| role.name.clone())
     }
 
-    pub(super) fn apply(&mut self, object: &mut Descriptor) {
-        let Some(owner) = object.owner_mut() else { return };
-        let then = *owner;
-        let found = self.find(then);
-        *owner = found.unwrap_or(self.current);
+    pub(super) fn owner(&mut self, then: Oid) -> Result<Oid> {
+        self.find(then).ok_or_else(|| {
+            let message =
+                format!("role \"{}\" does not exist, and owns objects of the backup", self.name(then));
+            SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+                .with_hint("Create it first; REASSIGN OWNED gives them to another role afterwards.")
+        })
+    }
+
+    pub(super) fn apply(&mut self, object: &mut Descriptor) -> Result<()> {
+        let Some(owner) = object.owner_mut() else { return Ok(()) };
+        *owner = self.owner(*owner)?;
+        let owner = *owner;
         if let Some(Some(items)) = object.acl_mut() {
-            self.privileges(items, then);
+            self.privileges(items, owner);
         }
         match object {
-            Descriptor::Table(table) => self.table(table, then),
-            Descriptor::View(view) => self.columns(&mut view.columns, then),
+            Descriptor::Table(table) => self.table(table)?,
+            Descriptor::View(view) => self.columns(&mut view.columns, owner),
             Descriptor::Schema(schema) => self.defaults(&mut schema.default_acls),
             Descriptor::Database(database) => {
                 self.defaults(&mut database.default_acls);
@@ -69,9 +77,7 @@ impl<'s> Roles<'s> {
             }
             _ => {}
         }
-        if found.is_none() {
-            self.withhold(object);
-        }
+        Ok(())
     }
 
     /// `false`: the role is gone.
@@ -79,19 +85,14 @@ impl<'s> Roles<'s> {
         self.find(*role).map(|here| *role = here).is_some()
     }
 
-    /// The list of an object that `owner` had then. What a role that is gone has granted, the owner has.
+    /// The list of an object that `owner` has here. What a role that is gone has granted, the owner has.
     pub(super) fn privileges(&mut self, items: &mut Vec<AclItem>, owner: Oid) {
-        let new_owner = self.owner(owner);
         items.retain_mut(|item| {
-            item.grantor = self.find(item.grantor).unwrap_or(new_owner);
-            if item.grantee == owner {
-                item.grantee = new_owner;
-                return true;
-            }
+            item.grantor = self.find(item.grantor).unwrap_or(owner);
             self.follow(&mut item.grantee)
         });
         // Items may have fallen together.
-        rename_in(items, new_owner, new_owner);
+        rename_in(items, owner, owner);
     }
 
     fn columns(&mut self, columns: &mut [Column], owner: Oid) {
@@ -103,14 +104,17 @@ impl<'s> Roles<'s> {
 
     fn defaults(&mut self, lists: &mut Vec<DefaultAcl>) {
         lists.retain_mut(|list| {
+            let is_here = self.follow(&mut list.role);
             self.privileges(&mut list.acl, list.role);
-            self.follow(&mut list.role)
+            is_here
         });
     }
 
-    fn table(&mut self, table: &mut TableDescriptor, owner: Oid) {
-        self.columns(&mut table.columns, owner);
-        table.statistics.iter_mut().for_each(|statistics| statistics.owner = self.owner(statistics.owner));
+    fn table(&mut self, table: &mut TableDescriptor) -> Result<()> {
+        self.columns(&mut table.columns, table.owner);
+        for statistics in &mut table.statistics {
+            statistics.owner = self.owner(statistics.owner)?;
+        }
         let name = &table.name;
         table.row_security.policies.retain_mut(|policy| {
             policy.roles.retain_mut(|role| self.follow(role));
@@ -122,36 +126,14 @@ impl<'s> Roles<'s> {
             }
             !policy.roles.is_empty()
         });
-    }
-
-    /// What lends its owner's rights to others must not lend them a superuser's.
-    fn withhold(&mut self, object: &mut Descriptor) {
-        let (what, name) = match object {
-            Descriptor::View(view) => {
-                view.acl = None;
-                view.columns.iter_mut().for_each(|column| column.acl = None);
-                ("view", &view.name)
-            }
-            Descriptor::Function(function) if function.for_owner => {
-                function.acl = Some(vec![]);
-                ("function", &function.name)
-            }
-            _ => return,
-        };
-        let message =
-            format!("{what} \"{name}\" is granted to nobody: it would run with the rights of its new owner");
-        self.notices.push(notice(message));
+        Ok(())
     }
 
     /// Tells the client what has changed.
     pub(super) fn tell(self, cx: &mut ExecContext<'_>) {
-        for role in self.gone {
-            let name = self.then.role_by_oid(role).map_or_else(|| role.to_string(), |role| role.name.clone());
-            let detail = format!(
-                "What it owned belongs to \"{}\", and its privileges are left out.",
-                cx.info.role_name
-            );
-            cx.notice(notice(format!("role \"{name}\" of the backup does not exist")).with_detail(detail));
+        for role in &self.gone {
+            let message = format!("role \"{}\" of the backup does not exist", self.name(*role));
+            cx.notice(notice(message).with_detail("Its privileges are left out."));
         }
         self.notices.into_iter().for_each(|notice| cx.notice(notice));
     }

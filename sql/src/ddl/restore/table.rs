@@ -6,9 +6,7 @@ use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
 use super::source::Source;
 use super::{notice, references, texts};
-use crate::catalog::{
-    CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, functions_kept, schema_name,
-};
+use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use crate::ddl::duplicate::{copy_rows, count_from, lasting};
 use crate::ddl::table::fresh_storage;
 use crate::ddl::{change, index, names};
@@ -29,7 +27,7 @@ pub(super) async fn restore(
     let tables: Vec<&TableDescriptor> = std::iter::once(old).chain(then.partitions(old.oid)).collect();
     let own: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
     let parts = parts(then, old.oid, &own);
-    let oids = renumbering(then, &parts, schema, cx).await?;
+    let oids = renumbering(then, &parts, (schema, old.owner), cx).await?;
     let mut roles = Roles::new(then, cx);
     for mut part in parts {
         match &mut part {
@@ -45,7 +43,7 @@ pub(super) async fn restore(
         }
         let is_the_table = part.oid() == old.oid;
         oids.apply(&mut part);
-        roles.apply(&mut part);
+        roles.apply(&mut part)?;
         give_names(&mut part, is_the_table, (&old.name, &name), cx.txn.catalog().snapshot());
         change::add(cx, part.in_database(cx.info.database)).await?;
     }
@@ -53,7 +51,7 @@ pub(super) async fn restore(
     for table in &tables {
         texts::require_meaning((then, table), (&here, &index::current(cx, oids.of(table.oid))?), cx.info)?;
     }
-    if has_user_types(old) || then.indexes_of(old.oid).any(calls_user_function) {
+    if has_user_types(old) || then.indexes_of(old.oid).any(is_computed) {
         Translation { source, here: &here, oids: &oids }.rows(old, cx).await?;
     } else {
         copy_rows(&*source.image, (then, old), &index::current(cx, oids.of(old.oid))?, cx).await?;
@@ -157,11 +155,11 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &[Oid]) -> Vec<Descriptor> {
 async fn renumbering(
     then: &CatalogSnapshot,
     parts: &[Descriptor],
-    schema: Oid,
+    (schema, owner): (Oid, Oid),
     cx: &ExecContext<'_>,
 ) -> Result<Renumbering> {
     let mut oids = Renumbering::default();
-    let mut others = Counterparts { then, here: cx.txn.catalog().snapshot(), oids: &mut oids };
+    let mut others = Counterparts { then, here: cx.txn.catalog().snapshot(), owner, oids: &mut oids };
     let mut fresh = vec![];
     for oid in mentioned(parts) {
         if matches!(then.get(oid).map(|found| &**found), Some(Descriptor::Schema(_))) {
@@ -222,10 +220,9 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
     (0..).map(numbered).find(|name| !is_taken(name)).expect("some number is free")
 }
 
-/// The function of that name may give other answers here: the entries are made anew.
-fn calls_user_function(index: &IndexDescriptor) -> bool {
-    let mut texts = index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
-    texts.any(|text| functions_kept(text).next().is_some())
+/// The functions and types that it names may give other answers here: the entries are made anew.
+fn is_computed(index: &IndexDescriptor) -> bool {
+    index.predicate.is_some() || index.columns.iter().any(|column| column.expr.is_some())
 }
 
 /// Notices of what was not finished, and of what other objects had to do with the table.
