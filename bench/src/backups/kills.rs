@@ -19,7 +19,7 @@
 mod life;
 mod tally;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -67,6 +67,7 @@ pub fn run(rig: &Rig, store: &mut Store, plan: &Plan) -> Result<(), String> {
             rig,
             number,
             location: &location,
+            leader_changed: Instant::now(),
             load: &load,
             store: &mut *store,
             cluster: &mut cluster,

@@ -24,6 +24,8 @@ pub(super) const ROUNDS_OF_A_LIFE: u32 = 5;
 const ARCHIVE_TURN_SECONDS: f64 = 1.2;
 /// Kills aim at this share of the time that the work took last; it is not equally long each time.
 const AIM: f64 = 0.9;
+/// After a start or a failover, commits and backups can bear a time that is this far ahead (docs/limits.md).
+const CLOCK_LEAD: Duration = Duration::from_secs(2);
 /// How long the bank may take to commit again after a kill.
 const RESUME_LIMIT: Duration = Duration::from_secs(120);
 
@@ -99,6 +101,8 @@ pub(super) struct Life<'a> {
     /// From 0.
     pub number: u32,
     pub location: &'a str,
+    /// When a leader last went, or the cluster was founded.
+    pub leader_changed: Instant,
     pub load: &'a Paced,
     pub store: &'a mut Store,
     pub cluster: &'a mut Cluster,
@@ -228,6 +232,7 @@ impl Life<'_> {
             Victim::Store => self.store.process().map_or(Ok(()), |s3| s3.outage()),
             Victim::Worker => {
                 self.cluster.kill(leader)?;
+                self.leader_changed = Instant::now();
                 Ok(self.cluster.start(leader)?)
             }
             Victim::AllNodes => {
@@ -247,6 +252,7 @@ impl Life<'_> {
             }
             std::thread::sleep(Duration::from_millis(5));
         }
+        std::thread::sleep(CLOCK_LEAD.saturating_sub(self.leader_changed.elapsed()));
         let (asked, moment) = (Instant::now(), Moment::now(&target)?);
         let hashes = Hashes::at(&target, &moment)?;
         schedule::wait_archive(&target, &moment)?;
