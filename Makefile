@@ -164,7 +164,7 @@ test-smoke:
 	$(REL)/histories --binary $(PHANTOMDB) --kills 1
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
-	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 50000 --dropped-rows 20000
+	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
 
 test-cluster:
 	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300

@@ -85,7 +85,7 @@ pub fn run(rig: &Rig, store: &mut Store, plan: &Plan) -> Result<(), String> {
         tally.missing.push(restored.first_missing.map_or(Duration::ZERO, |first| lost_at - first));
         memory = restored.memory;
     }
-    say(&format!("{store}, {} nodes: {} rounds ended right", plan.nodes, plan.rounds));
+    say(&format!("{store}, --nodes {}: {} rounds ended right", plan.nodes, plan.rounds));
     tally.report(plan.missing_limit)
 }
 

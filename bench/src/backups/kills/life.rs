@@ -253,7 +253,10 @@ impl Life<'_> {
             std::thread::sleep(Duration::from_millis(5));
         }
         std::thread::sleep(CLOCK_LEAD.saturating_sub(self.leader_changed.elapsed()));
-        let (asked, moment) = (Instant::now(), Moment::now(&target)?);
+        let asked = Instant::now();
+        // The server cuts a moment to whole milliseconds.
+        std::thread::sleep(Duration::from_millis(2));
+        let moment = Moment::now(&target)?;
         let hashes = Hashes::at(&target, &moment)?;
         schedule::wait_archive(&target, &moment)?;
         Ok(Mark { moment, asked, hashes })
