@@ -175,18 +175,22 @@ async fn in_another_cluster_everything_is_found_by_name() {
             "42804 the table needs type \"public.small\"",
             "drop domain small; create domain small as int constraint low check (value < 9)",
         ),
-        ("42883", "create function twice(int) returns int immutable language sql as 'select $1 + $1 + 1'; alter function twice owner to dan"),
+        (
+            "42883",
+            "create function twice(int) returns int immutable language sql as 'select $1 + $1 + 1';
+             alter function twice owner to dan",
+        ),
         ("42804 the table needs function \"public.twice\"", "alter function twice owner to postgres"),
         (
             "42P01 the table needs relation \"public.member\"",
             "create table member (name text); create type pair as (m mood)",
         ),
         ("42804 the table needs type \"public.pair\"", "alter type pair add attribute n int"),
-        ("42704 role \"ann\" does not exist, and owns", "create role ann"),
         (
             "42703 cannot restore policy",
             "drop table member; create table member (n int, name text); grant select on member to bob",
         ),
+        ("42704 role \"ann\" does not exist, and owns", "create role ann"),
         ("23514", "alter domain small drop constraint low; insert into member values (20, 'bob')"),
     ] {
         db.refuses(&restore, error).await;
