@@ -1,7 +1,6 @@
 //! `pg_settings`: what the session's settings are, with PostgreSQL's descriptions; and the other views of the configuration.
 
 use super::CatalogCx;
-use crate::Result;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::definition::File;
@@ -12,6 +11,7 @@ use crate::shared::RuleRow;
 use crate::types::datetime::MICROS_PER_SECOND;
 use crate::types::datetime::abbreviation::{self, Meaning};
 use crate::types::{Datum, Interval};
+use crate::{Result, SqlError, SqlState};
 
 /// Suffixes of values, in the smallest unit of their kind (bytes, microseconds).
 const UNITS: &[(&str, f64)] = &[
@@ -120,8 +120,17 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
+/// PostgreSQL's view calls a function that `pg_read_all_data` may not.
+fn require_superuser(function: &str, cx: &CatalogCx<'_>) -> Result<()> {
+    if cx.session.superuser {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for function {function}")))
+}
+
 /// `pg_file_settings`: what ALTER SYSTEM has stored, and whether a reload can use it. It is in no file.
 pub(super) fn stored(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    require_superuser("pg_show_all_file_settings", cx)?;
     let stored = cx.session.node.as_ref().map(|node| node.system.stored()).unwrap_or_default();
     let row = |(number, (setting, value)): (i32, (String, String))| {
         let error = Defaults::check(&setting, &value).err().map(|error| error.message().to_owned());
@@ -139,6 +148,7 @@ pub(super) fn stored(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
 
 /// `pg_hba_file_rules`: the file as it is now, so that a change can be looked at before a reload.
 pub(super) fn access_rules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    require_superuser("pg_hba_file_rules", cx)?;
     let Some(read) = cx.session.sessions.configured().read_rules else { return Ok(vec![]) };
     let row = |RuleRow { line, rule }| {
         let mut known = vec![("line_number", Datum::Int4(line))];
