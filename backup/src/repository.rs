@@ -63,7 +63,7 @@ struct Encryption {
 /// See the module.
 pub struct Repository {
     pub(crate) store: Store,
-    id: Hex,
+    pub(crate) id: Hex,
     key: Option<Key>,
     features: Arc<dyn Features>,
 }

@@ -18,7 +18,7 @@ use txn::{ReadView, ToTheEnd, TxnDb};
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{Error, Features, Repository, Result, Schedule, Work};
+use crate::{Error, Features, Place, Repository, Result, Schedule, Work};
 
 /// Each archive copies all commits.
 const MOST_SCHEDULES: usize = 8;
@@ -34,14 +34,15 @@ pub struct Service {
     turns: Mutex<HashMap<Target, Weak<tokio::sync::Mutex<()>>>>,
     running: Mutex<Vec<Weak<order::Watched>>>,
     stopping: CancellationToken,
-    tasks: TaskTracker,
 }
 
 /// A schedule while this lease runs it.
 struct Run {
     schedule: Schedule,
     target: Target,
-    removed: CancellationToken,
+    /// The schedule is removed, or the node stops.
+    ending: CancellationToken,
+    tasks: TaskTracker,
     now: Mutex<Now>,
 }
 
@@ -50,6 +51,8 @@ struct Now {
     /// The start of this lease's stint, and where its history has begun.
     stint: Option<(Ts, Ts)>,
     archived_until: Option<Ts>,
+    /// Somebody waits for the archive to come this far.
+    wanted: Ts,
     /// Keeps garbage collection below what the state has as archived.
     held: Option<ReadView>,
     backup_error: Option<String>,
@@ -70,8 +73,8 @@ impl Service {
     /// To be called before garbage collection has its first turn: from here on it waits for the archives.
     pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
-        let (runs, turns, running, stopping, tasks) = Default::default();
-        let service = Service { db, features, state, runs, turns, running, stopping, tasks };
+        let (runs, turns, running, stopping) = Default::default();
+        let service = Service { db, features, state, runs, turns, running, stopping };
         service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
         Ok(Arc::new(service))
     }
@@ -84,8 +87,23 @@ impl Service {
     /// Ends when the archives have got the last commits, or have had their time for it.
     pub async fn stop(&self) {
         self.stopping.cancel();
-        self.tasks.close();
-        self.tasks.wait().await;
+        let runs: Vec<_> = self.runs.lock().values().cloned().collect();
+        for run in runs {
+            run.end().await;
+        }
+    }
+
+    /// Before a restore from a place: if this cluster archives to it, the archive comes to `at`, or to the present.
+    pub async fn catch_up(&self, place: &Place, at: Option<Ts>) -> Result<()> {
+        let target = Target { location: Location::parse(&place.location)?.identity(), database: None };
+        if let Some(run) = self.archiving_to(&target) {
+            run.catch_up(self.db.now().await?.min(at.unwrap_or(Ts::MAX))).await;
+        }
+        Ok(())
+    }
+
+    fn archiving_to(&self, target: &Target) -> Option<Arc<Run>> {
+        self.runs.lock().values().find(|run| run.target == *target && run.schedule.archive).cloned()
     }
 
     /// Begins a repository at the schedule's place, if there is none.
@@ -93,12 +111,13 @@ impl Service {
         let target =
             Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
         let (place, features) = (schedule.place.clone(), self.features.clone());
-        let scheduled = Scheduled { schedule, target, is_paused: false, archived: None };
+        let mut scheduled =
+            Scheduled { schedule, target, repository: None, is_paused: false, archived: None };
         check_room(&self.state.get().schedules, &scheduled)?;
-        Work::run(move |work| {
+        let opened = Work::run(move |work| {
             Repository::create(work, &place).and_then(|()| Repository::open(work, &place, features))
-        })
-        .await?;
+        });
+        scheduled.repository = Some(opened.await?.id);
         let service = self.clone();
         ToTheEnd::new(async move {
             let added = scheduled.clone();
@@ -117,7 +136,7 @@ impl Service {
             .await
     }
 
-    /// `false`: there is no such schedule.
+    /// Its archive gets the last commits first. `false`: there is no such schedule.
     pub async fn remove_schedule(self: &Arc<Self>, id: u32) -> Result<bool> {
         let service = self.clone();
         ToTheEnd::new(async move {
@@ -126,7 +145,9 @@ impl Service {
                 Ok(())
             });
             remove.await?;
-            Ok(service.runs.lock().remove(&id).map(|run| run.removed.cancel()).is_some())
+            let Some(run) = service.runs.lock().remove(&id) else { return Ok(false) };
+            run.end().await;
+            Ok(true)
         })
         .await
     }
@@ -151,29 +172,40 @@ impl Service {
         let archived_until = archived.map(|archived| archived.until);
         let held = archived_until.map(|until| self.db.view(until).pinned());
         let now = Mutex::new(Now { archived_until, held, ..Now::default() });
-        let run = Arc::new(Run { schedule, target, removed: CancellationToken::new(), now });
+        let run = Arc::new(Run {
+            schedule,
+            target,
+            ending: self.stopping.child_token(),
+            tasks: TaskTracker::new(),
+            now,
+        });
         self.runs.lock().insert(run.schedule.id, run.clone());
         run
     }
 
     fn spawn(self: &Arc<Self>, run: &Arc<Run>) {
-        let backups =
-            self.stopping.clone().run_until_cancelled_owned(schedule::run(self.clone(), run.clone()));
-        self.tasks.spawn(run.removed.clone().run_until_cancelled_owned(backups));
+        run.tasks
+            .spawn(run.ending.clone().run_until_cancelled_owned(schedule::run(self.clone(), run.clone())));
         if run.schedule.archive {
-            self.tasks.spawn(
-                run.removed.clone().run_until_cancelled_owned(archiver::run(self.clone(), run.clone())),
-            );
+            run.tasks.spawn(archiver::run(self.clone(), run.clone()));
         }
     }
 }
 
+impl Run {
+    async fn end(&self) {
+        self.ending.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+}
+
 fn check_room(schedules: &[Scheduled], new: &Scheduled) -> Result<()> {
-    for Scheduled { schedule: Schedule { name, .. }, target, .. } in schedules {
+    for Scheduled { schedule: Schedule { name, .. }, target, repository, .. } in schedules {
         if *name == new.schedule.name {
             return Err(Error::Taken(format!("backup schedule \"{name}\" already exists")));
         }
-        if *target == new.target {
+        if *target == new.target || (repository.is_some() && *repository == new.repository) {
             return Err(Error::Taken(format!("backup schedule \"{name}\" already writes to this location")));
         }
     }

@@ -13,7 +13,7 @@ use storage::engine::Span;
 use storage::key::{prefix_end, table_prefix};
 use txn::{Key, ToTheEnd, TxnDb, TxnOptions};
 
-use crate::manifest::number;
+use crate::manifest::{Hex, number};
 use crate::{BackupId, Place, Result};
 
 const SID: u64 = 7;
@@ -43,6 +43,8 @@ pub struct Schedule {
 pub(crate) struct Scheduled {
     pub(crate) schedule: Schedule,
     pub(crate) target: Target,
+    /// The id that the location had then: it may have other names.
+    pub(crate) repository: Option<Hex>,
     pub(crate) is_paused: bool,
     pub(crate) archived: Option<Archived>,
 }

@@ -27,8 +27,8 @@ const BLOCK_BYTES: usize = 1 << 20;
 pub(crate) struct LeaderBackups {
     pub(crate) service: Arc<Service>,
     features: Arc<dyn Features>,
-    /// Where changes are sorted.
-    scratch: PathBuf,
+    /// Absolute. Changes are sorted there.
+    data_dir: PathBuf,
 }
 
 /// What this build can read, and what a data directory holds of that.
@@ -53,7 +53,16 @@ impl LeaderBackups {
     ) -> backup::Result<Arc<LeaderBackups>> {
         let features: Arc<dyn Features> = Arc::new(StoredFeatures(Some(store.clone())));
         let service = Service::open(db.clone(), features.clone()).await?;
-        Ok(Arc::new(LeaderBackups { service, features, scratch: dir.to_owned() }))
+        let data_dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+        Ok(Arc::new(LeaderBackups { service, features, data_dir }))
+    }
+
+    fn require_elsewhere(&self, place: &backup::Place) -> Result<()> {
+        if Path::new(&place.location).starts_with(&self.data_dir) {
+            let message = "the location lies in the data directory, and would be lost with it";
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        Ok(())
     }
 }
 
@@ -68,6 +77,7 @@ impl Backups for LeaderBackups {
         });
         let order = Order { place: place_of(place), incremental, database, pid: Some(pid), schedule: None };
         async move {
+            self.require_elsewhere(&order.place)?;
             let backup = self.service.take(order).await.map_err(sql_error)?;
             let (entries, bytes) = (backup.entries(), backup.bytes());
             Ok(Taken { id: backup.id.0, incremental: backup.parent.is_some(), ts: backup.ts, entries, bytes })
@@ -81,20 +91,30 @@ impl Backups for LeaderBackups {
             backup: moment.backup.map(BackupId),
             database: Some(moment.database),
         };
-        let (features, scratch) = (self.features.clone(), self.scratch.clone());
-        let opened = Work::run(move |work| {
-            let repository = Arc::new(Repository::open(work, &place_of(place), features)?);
-            let plan = Contents::read(work, &repository)?.plan(&moment)?;
-            backup::Image::open(work, repository, plan, &given_up(), &scratch)
-        });
-        async move { Ok(Box::new(Opened(opened.await.map_err(sql_error)?)) as _) }.boxed()
+        let (place, features, scratch) = (place_of(place), self.features.clone(), self.data_dir.clone());
+        async move {
+            if moment.at.is_some() || moment.backup.is_none() {
+                self.service.catch_up(&place, moment.at).await.map_err(sql_error)?;
+            }
+            let opened = Work::run(move |work| {
+                let repository = Arc::new(Repository::open(work, &place, features)?);
+                let plan = Contents::read(work, &repository)?.plan(&moment)?;
+                backup::Image::open(work, repository, plan, &given_up(), &scratch)
+            });
+            Ok(Box::new(Opened(opened.await.map_err(sql_error)?)) as _)
+        }
+        .boxed()
     }
 
     fn add_schedule(&self, schedule: Schedule) -> BoxFuture<'_, Result<()>> {
         let Schedule { id: Oid(id), name, place, every, full_every, keep, archive } = schedule;
         let schedule =
             backup::Schedule { id, name, place: place_of(place), every, full_every, keep, archive };
-        async move { self.service.add_schedule(schedule).await.map_err(sql_error) }.boxed()
+        async move {
+            self.require_elsewhere(&schedule.place)?;
+            self.service.add_schedule(schedule).await.map_err(sql_error)
+        }
+        .boxed()
     }
 
     fn steer_schedule(&self, Oid(id): Oid, how: Steer) -> BoxFuture<'_, Result<bool>> {

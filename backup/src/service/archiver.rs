@@ -20,15 +20,17 @@ const TURN: Duration = Duration::from_secs(1);
 /// An empty segment says that nothing was committed.
 const QUIET_TURN: Duration = Duration::from_secs(10);
 const REMEMBER_EVERY: Duration = Duration::from_secs(5);
-/// Time for the last segment when the node stops.
+/// Time for the last segment when the node stops, or the schedule is removed.
 const LAST_TURN: Duration = Duration::from_secs(2);
 /// An archive that is this far behind and fails begins anew, with a gap: its old versions would fill the disk. It has to
 /// have failed for a while, too: the node may have been off.
 const PATIENCE: Duration = Duration::from_secs(24 * 3600);
 const A_WHILE: Duration = Duration::from_secs(600);
 /// A turn that takes longer shows as an error until it ends.
-const OVERDUE: Duration = Duration::from_secs(60);
-const STINT_POLL: Duration = Duration::from_millis(10);
+const OVERDUE: Duration = Duration::from_secs(15);
+/// How long a restore waits for the archive to come to the present.
+const CATCH_UP: Duration = Duration::from_secs(5);
+const POLL: Duration = Duration::from_millis(10);
 
 struct Archiver {
     service: Arc<Service>,
@@ -40,17 +42,30 @@ struct Archiver {
     /// One that has failed. It is tried again as it is, under the same names, so that tries leave no files behind.
     window: Option<Window>,
     repository: Option<Repository>,
-    written: Option<Instant>,
     remembered: Option<Instant>,
 }
 
 impl Run {
-    /// The start of the stint, and where its history has begun. `None`: the schedule is gone.
+    /// The start of the stint, and where its history has begun. `None`: the run has ended.
     pub(super) async fn await_stint(&self) -> Option<(Ts, Ts)> {
-        while self.now.lock().stint.is_none() && !self.removed.is_cancelled() {
-            sleep(STINT_POLL).await;
+        while self.now.lock().stint.is_none() && !self.ending.is_cancelled() {
+            sleep(POLL).await;
         }
         self.now.lock().stint
+    }
+
+    /// Has the archive go on to a timestamp, also if nothing was committed. Waits for that, but not for long.
+    pub(super) async fn catch_up(&self, wanted: Ts) {
+        self.want(wanted);
+        let began = Instant::now();
+        while self.now.lock().archived_until < Some(wanted) && began.elapsed() < CATCH_UP {
+            sleep(POLL).await;
+        }
+    }
+
+    fn want(&self, ts: Ts) {
+        let mut now = self.now.lock();
+        now.wanted = ts.max(now.wanted);
     }
 
     async fn watch(&self, turn: impl Future<Output = Result<()>>) -> Result<()> {
@@ -58,7 +73,7 @@ impl Run {
         if let Ok(ended) = timeout(OVERDUE, &mut turn).await {
             return ended;
         }
-        self.tell(&wrong("a segment has taken more than a minute, and is not written yet"));
+        self.tell(&wrong(format!("a segment is not written after {} seconds", OVERDUE.as_secs())));
         turn.await
     }
 
@@ -79,7 +94,7 @@ impl Run {
 
 pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
     let late = async {
-        service.stopping.cancelled().await;
+        run.ending.cancelled().await;
         sleep(LAST_TURN).await;
     };
     tokio::select! {
@@ -90,12 +105,12 @@ pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
 
 async fn stints(service: &Arc<Service>, run: &Arc<Run>) {
     let mut goes_on = true;
-    while !service.stopping.is_cancelled() {
+    while !run.ending.is_cancelled() {
         match Archiver::begin(service, run, goes_on).await {
             Ok(archiver) => goes_on = archiver.turns().await,
             Err(error) => {
                 run.tell(&Err(error));
-                let _ = timeout(TURN, service.stopping.cancelled()).await;
+                let _ = timeout(TURN, run.ending.cancelled()).await;
             }
         }
     }
@@ -130,7 +145,6 @@ impl Archiver {
             feed: Some(feed),
             window: None,
             repository: None,
-            written: None,
             remembered: None,
         };
         if parent.is_none() {
@@ -140,11 +154,11 @@ impl Archiver {
         Ok(archiver)
     }
 
-    /// Until the node stops, or the stint cannot go on. `false`: neither can its history.
+    /// Until the run ends, or the stint cannot go on. `false`: neither can its history.
     async fn turns(mut self) -> bool {
         let mut succeeded = Instant::now();
         while self.feed.is_some() {
-            let (began, is_last) = (Instant::now(), self.service.stopping.is_cancelled());
+            let (began, is_last) = (Instant::now(), self.run.ending.is_cancelled());
             let turn = self.run.clone().watch(self.turn()).await;
             if is_last {
                 break;
@@ -155,7 +169,7 @@ impl Archiver {
                 Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > PATIENCE => return false,
                 Err(_) => {}
             }
-            let _ = tokio::time::timeout_at(began + TURN, self.service.stopping.cancelled()).await;
+            let _ = tokio::time::timeout_at(began + TURN, self.run.ending.cancelled()).await;
         }
         true
     }
@@ -166,18 +180,17 @@ impl Archiver {
     }
 
     async fn turn(&mut self) -> Result<()> {
+        let is_fresh = self.window.is_none() && self.remembered.is_some() && self.lag() < QUIET_TURN;
         let Some(feed) = &mut self.feed else { return Ok(()) };
-        if feed.is_quiet() && self.written.is_some_and(|written| written.elapsed() < QUIET_TURN) {
+        if is_fresh && feed.is_quiet() && feed.from() >= self.run.now.lock().wanted {
             return Ok(());
         }
-        self.written = None;
         let window = match self.window.take() {
             Some(window) => window,
             None => feed.cut().await?,
         };
         let until = window.to();
         self.write(window).await?;
-        self.written = Some(Instant::now());
         self.run.now.lock().archived_until = Some(until);
         if self.remembered.is_none_or(|remembered| remembered.elapsed() >= REMEMBER_EVERY) {
             self.remember(until).await?;

@@ -143,9 +143,7 @@ impl Service {
 
     /// The stint of the target's archive, if it has one; waits for it to begin.
     async fn stint_of(&self, target: &Target) -> Option<Ts> {
-        let run =
-            self.runs.lock().values().find(|run| run.target == *target && run.schedule.archive).cloned()?;
-        let (start, _) = run.await_stint().await?;
+        let (start, _) = self.archiving_to(target)?.await_stint().await?;
         Some(start)
     }
 }
@@ -187,7 +185,7 @@ impl Watched {
 }
 
 /// The backup, unless its chain is as long as one may be. Fails if a file of the chain is missing.
-fn usable(work: &Work, repository: &Repository, id: BackupId) -> Result<Option<Manifest>> {
+pub(super) fn usable(work: &Work, repository: &Repository, id: BackupId) -> Result<Option<Manifest>> {
     let (mut last, mut next) = (None, id);
     for _ in 1..LONGEST_CHAIN {
         let name = next.manifest_file();

@@ -4,11 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use storage::Ts;
+use tokio::time::Instant;
 
+use super::order::usable;
 use super::{Order, Run, Service};
-use crate::{Repository, Result, Work, prune};
+use crate::{Error, Repository, Result, Work, prune};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How often it looks whether the files of its last backup are still there.
+const CHECK_EVERY: Duration = Duration::from_secs(300);
 /// The pause after a failure doubles from the first to the second.
 const RETRY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
 
@@ -18,9 +22,14 @@ enum Due {
 }
 
 pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
-    let mut retry = RETRY.0;
+    let (mut retry, mut checked) = (RETRY.0, None::<Instant>);
     loop {
-        let Some(due) = due(&service, &run).await else {
+        let mut due = due(&service, &run).await;
+        if due.is_none() && checked.is_none_or(|checked| checked.elapsed() >= CHECK_EVERY) {
+            checked = Some(Instant::now());
+            due = is_lost(&service, &run).await.then_some(Due::Full);
+        }
+        let Some(due) = due else {
             tokio::time::sleep(LOOK_EVERY).await;
             continue;
         };
@@ -29,6 +38,7 @@ pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
         match failure {
             None => retry = RETRY.0,
             Some(error) => {
+                checked = None;
                 tracing::error!(
                     schedule = run.schedule.name,
                     error,
@@ -49,6 +59,18 @@ async fn due(service: &Service, run: &Run) -> Option<Due> {
     let age = |ts: Ts| Duration::from_millis(service.db.clock().millis().saturating_sub(ts.millis()));
     let is_due = last.ts < begun || age(last.ts) >= run.schedule.every;
     is_due.then(|| if age(last.full) >= run.schedule.full_every { Due::Full } else { Due::Incremental })
+}
+
+/// Whether somebody has removed a file that the last backup needs. A paused schedule only tells.
+async fn is_lost(service: &Service, run: &Run) -> bool {
+    let mut state = service.state.get();
+    let Some(last) = state.last(&run.target).map(|last| last.id.clone()) else { return false };
+    let (place, features) = (run.schedule.place.clone(), service.features.clone());
+    let found = Work::run(move |work| usable(work, &Repository::open(work, &place, features)?, last)).await;
+    let Err(error @ (Error::Missing { .. } | Error::Damaged { .. })) = found else { return false };
+    tracing::error!(schedule = run.schedule.name, %error, "the last backup is lost");
+    run.now.lock().backup_error = Some(error.to_string());
+    state.scheduled(run.schedule.id).is_some_and(|scheduled| !scheduled.is_paused)
 }
 
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {

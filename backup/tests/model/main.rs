@@ -204,3 +204,14 @@ async fn a_store_that_is_loaded_has_the_rows_no_past_and_no_schedule() {
     assert!(block.iter().eq(world.rows.iter().map(|(key, row)| (&key[..], &row[..]))));
     assert!(new.service.schedules().is_empty() && new.db.gc_safe_point() == ts);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_schedule_whose_backup_was_removed_takes_a_full_one() {
+    let mut world = filled(8, 100, 10).await;
+    world.schedule().await;
+    let lost = world.service.schedules()[0].last_backup;
+    fs::remove_dir_all(world.folder().join("backups")).unwrap();
+    world.restart().await;
+    until(|| world.service.schedules()[0].last_full_backup > lost).await;
+    assert!(world.restored(None, txn::lasting()).await.unwrap() == world.rows);
+}

@@ -24,7 +24,7 @@ pub(super) fn write(page: &mut Page, schedules: &[ScheduleRow], running: usize, 
     });
     each(
         "phantomdb_backup_archive_lag_seconds",
-        "How far the archive of `schedule` is behind: commits of this time would be lost with the cluster; absent without an archive",
+        "How far the archive of `schedule` is behind: what was committed since would be lost with the cluster. Up to 10 when idle; absent without an archive",
         &|row| row.archived_until.map(since),
     );
     each(

@@ -140,14 +140,38 @@ async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_location_that_refuses_is_an_error_and_leaves_no_schedule() {
-    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let ((server, dir), desk) = (Server::insecure(), Desk::new());
     let client = server.client().await;
     fs::write(desk.path("file"), "").unwrap();
-    for (location, state) in [(desk.path("file/below"), "58030"), ("relative".to_owned(), "22023")] {
+    let inside = dir.path().join("lsm").display().to_string();
+    for (location, state) in
+        [(inside, "22023"), (desk.path("file/below"), "58030"), ("relative".to_owned(), "22023")]
+    {
         for statement in ["BACKUP CLUSTER", "CREATE BACKUP SCHEDULE s"] {
             let refused = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
             assert_eq!(code(&refused), state, "{refused:?}");
         }
     }
     assert_eq!(value(&client, "SELECT count(*) FROM pg_backup_schedules").await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_location_has_one_schedule_under_all_its_names_and_gets_its_last_commits() {
+    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let (client, [location, link]) = (server.client().await, ["backups", "link"].map(|name| desk.path(name)));
+    schedule(&client, &location).await;
+    std::os::unix::fs::symlink(&location, &link).unwrap();
+    let refused =
+        client.batch_execute(&format!("CREATE BACKUP SCHEDULE other TO '{link}'")).await.unwrap_err();
+    assert_eq!(code(&refused), "42710");
+    for statement in [
+        "CREATE TABLE t AS SELECT 1 n",
+        &format!("RESTORE TABLE t AS at_once FROM '{location}'"),
+        "INSERT INTO t VALUES (20)",
+        "DROP BACKUP SCHEDULE s",
+        &format!("RESTORE TABLE t AS at_last FROM '{location}'"),
+    ] {
+        client.batch_execute(statement).await.unwrap();
+    }
+    assert_eq!(value(&client, "SELECT (TABLE at_once) || ' ' || sum(n) FROM at_last").await, "1 21");
 }
