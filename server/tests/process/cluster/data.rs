@@ -152,8 +152,16 @@ async fn deleted_rows_stay_deleted_on_followers_when_their_versions_are_collecte
     value(&client, "CREATE TABLE t (k int PRIMARY KEY, v int, pad text)").await;
     value(&client, "INSERT INTO t SELECT k, 0, repeat(md5(k::text), 30) FROM generate_series(1, 30000) k")
         .await;
-    value(&client, "UPDATE t SET v = 1").await;
-    collected("the leader's compaction", "phantomdb_gc_versions_removed_total ", 30_000.0).await;
+    // A large commit counts its garbage before it has its timestamp, so the compaction for it may come too early.
+    let mut looks = 0;
+    comes("the leader's compaction", async || {
+        if looks % 250 == 0 {
+            value(&client, "UPDATE t SET v = 1").await;
+        }
+        looks += 1;
+        (metric(&nodes.running[&leader], "phantomdb_gc_versions_removed_total ") >= 30_000.0).then_some(())
+    })
+    .await;
     let compacted = metric(&nodes.running[&leader], "phantomdb_engine_compacted_bytes_total ");
     for last in (500..=30_000).step_by(500) {
         value(&client, &format!("DELETE FROM t WHERE k BETWEEN 2 AND {last}")).await;
