@@ -9,7 +9,7 @@ data=/var/lib/phantomdb
 
 fail() { echo "FAIL  $*"; exit 1; }
 is() { [ "$2" = "$3" ] || fail "$1: '$2', not '$3'"; }
-apt() { apt-get -y "$@" >/test/apt.log 2>&1 || fail "apt-get $*: $(cat /test/apt.log)"; }
+apt() { apt-get -y --no-install-recommends "$@" >/test/apt.log 2>&1 || fail "apt-get $*: $(cat /test/apt.log)"; }
 unit() { systemctl show --value --property "$1" phantomdb; }
 sql() { PGPASSWORD=$password psql -XAtqw -c "$1"; }
 has_logged() { journalctl --sync && journalctl -u phantomdb | grep -qF -- "$1"; }
