@@ -38,6 +38,14 @@ man phantomdb-start | grep -q -e --data-dir || fail "no man page"
 bash -c '. /usr/share/bash-completion/completions/phantomdb && complete -p phantomdb' >/dev/null
 echo "ok    installed, started, connected to"
 
+back_up() { sql "BACKUP CLUSTER TO '/var/backups/phantomdb'" >/dev/null; }
+install -d -o phantomdb -m 700 /var/backups/phantomdb
+! back_up 2>/dev/null || fail "the service writes to a folder that it did not find at its start"
+systemctl restart phantomdb
+back_up
+phantomdb backup verify /var/backups/phantomdb >/dev/null
+echo "ok    backed up to its folder"
+
 systemctl reload phantomdb
 comes has_logged "reading the configuration again"
 ! has_logged "$password" || fail "the journal has the password"
