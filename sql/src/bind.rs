@@ -12,7 +12,7 @@
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
 //! - `select`, `with`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, and `updatable`: changes through one; `subfield`: changes of a column's
-//!   fields; `security`: policies; `partition`: parts of tables.
+//!   fields; `security`: policies.
 //!
 //! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels
 //! up its query stands.
@@ -39,7 +39,6 @@ mod mention;
 mod merge;
 pub mod names;
 mod order;
-mod partition;
 mod procedure;
 mod resolve;
 mod row;
@@ -71,7 +70,6 @@ pub(crate) use language::{with_language, without_collation};
 pub(crate) use mention::{Mentions, TextKind, mentions};
 pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
-pub(crate) use partition::{behind, partition_check};
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::{not_assigned, system_column_type};
 pub(crate) use security::{bind_policy, names_in_policy};
@@ -511,7 +509,7 @@ struct Binder<'a> {
     names: Naming<'a>,
     /// The tree is for its text alone: calls have the arguments that were written.
     as_written: bool,
-    /// The condition of the view, the partition or the ONLY through which rows are changed, over its table as range 0.
+    /// The condition of the view through which rows are changed, over its table as range 0.
     view_filter: Option<Expr>,
     /// Numbers of the table's columns as the changed view shows them, until the table becomes a range.
     view_order: Vec<i16>,

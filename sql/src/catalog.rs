@@ -3,7 +3,7 @@
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `partitions`: which rows a partition has; `collations`.
+//! - `rows`: types whose values are rows; `family`: tables below others; `partitions`: their bounds as SQL; `collations`.
 //! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
@@ -13,6 +13,7 @@
 pub(crate) mod builtin;
 mod collations;
 pub mod descriptor;
+mod family;
 pub(crate) mod feature;
 mod history;
 pub(crate) mod kept_text;
@@ -29,6 +30,7 @@ pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };
 pub use descriptor::*;
+pub use family::ColumnMap;
 pub use feature::{FEATURES, Feature, Requirements};
 pub(crate) use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
 pub(crate) use kept_text::{functions_kept, kept_function};
@@ -79,6 +81,8 @@ pub struct CatalogSnapshot {
     indexes: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Referenced table -> tables with a foreign key to it.
     referenced_by: Arc<HashMap<Oid, Vec<Oid>>>,
+    /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
+    children: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Table -> what it is to become.
     successors: Arc<HashMap<Oid, Oid>>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
@@ -350,6 +354,10 @@ impl CatalogSnapshot {
             }
             Descriptor::Table(t) => {
                 Arc::make_mut(&mut self.relations).insert((t.schema, name), oid);
+                for parent in t.parents() {
+                    let children = Arc::make_mut(&mut self.children).entry(parent).or_default();
+                    children.insert(children.partition_point(|child| *child < oid), oid);
+                }
                 for key in &t.foreign_keys {
                     let referencing =
                         Arc::make_mut(&mut self.referenced_by).entry(key.referenced_table).or_default();
@@ -404,9 +412,10 @@ impl CatalogSnapshot {
             }
             Descriptor::Table(t) => {
                 Arc::make_mut(&mut self.relations).remove(&(t.schema, name));
-                for referencing in Arc::make_mut(&mut self.referenced_by).values_mut() {
-                    referencing.retain(|table| *table != oid);
+                for key in &t.foreign_keys {
+                    unlist(&mut self.referenced_by, key.referenced_table, oid);
                 }
+                t.parents().for_each(|parent| unlist(&mut self.children, parent, oid));
             }
             Descriptor::Index(i) => {
                 Arc::make_mut(&mut self.relations).remove(&(i.schema, name));
@@ -426,6 +435,16 @@ impl CatalogSnapshot {
             }
             Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).remove(&s.table.oid)),
         }
+    }
+}
+
+/// Takes an object out of the list of another, and the list away if that was its last.
+fn unlist(lists: &mut Arc<HashMap<Oid, Vec<Oid>>>, of: Oid, object: Oid) {
+    let lists = Arc::make_mut(lists);
+    let Some(list) = lists.get_mut(&of) else { return };
+    list.retain(|listed| *listed != object);
+    if list.is_empty() {
+        lists.remove(&of);
     }
 }
 

@@ -493,7 +493,10 @@ pub struct FromColumn {
 
 #[derive(Clone, Debug)]
 pub enum FromKind {
+    /// The rows that a table stores itself.
     Table(Arc<crate::catalog::Descriptor>),
+    /// Those of a table and of all below it: its partitions, or the tables that inherit from it.
+    Family(Arc<crate::catalog::Descriptor>),
     /// A virtual catalog table (pg_catalog, information_schema), by OID.
     Virtual(Oid),
     Subquery {
@@ -523,6 +526,16 @@ pub enum FromKind {
     /// Rows that the executor hands over when the query runs: results of data-modifying CTEs, a
     /// changed row.
     Given(GivenSlot),
+}
+
+impl FromKind {
+    /// The table that is named, with or without those below it.
+    pub fn table(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
+        match self {
+            FromKind::Table(table) | FromKind::Family(table) => Some(table),
+            _ => None,
+        }
+    }
 }
 
 /// A function in FROM.
@@ -583,7 +596,7 @@ pub struct Modify {
     pub query: Query,
     /// RETURNING over range 0.
     pub returning: Vec<Target>,
-    /// What policies, and the partition that is written to, ask of new rows.
+    /// What policies ask of new rows.
     pub row_checks: Vec<RowCheck>,
     /// WHERE CURRENT OF: the row of that cursor, if it meets what else the query's condition asks.
     pub current_of: Option<String>,
@@ -601,10 +614,6 @@ pub struct RowCheck {
 pub enum RowRule {
     /// The restrictive policy of that name; `None`: the permissive ones together.
     Policy(Option<String>),
-    /// The partition that is written to.
-    Partition { schema: Oid, name: String },
-    /// A partitioned table: one of its partitions has to take the row.
-    AnyPartition,
 }
 
 #[derive(Clone, Debug)]

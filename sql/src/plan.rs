@@ -1,7 +1,7 @@
 //! A bound statement becomes a plan: what clients may ask of it before it runs, and the way to run it.
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
-//!   `catalog_read`: the same for system catalogs.
+//!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
 //!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
 //! - `size`: how many rows a table gives. `key_subquery`, `order`, `explain`: what both executors go by.
@@ -30,6 +30,7 @@ pub(crate) mod order;
 mod outline;
 mod portable;
 pub(crate) mod prepare;
+mod prune;
 mod pull_up;
 mod select;
 mod size;
@@ -64,6 +65,7 @@ pub(crate) use order::{CallOrder, compare_keys, row_key};
 pub use portable::Portable;
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
+pub use prune::Pruning;
 pub use select::SelectPlan;
 pub(crate) use select::{plan_select, sequence_calls};
 pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};

@@ -10,13 +10,14 @@
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
 //! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
 //! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint;
-//! `usage`: what is counted of its reads and writes.
+//! `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row.
 
 mod codec;
 mod current;
 mod exclusion;
 mod index;
 mod nested;
+mod partitions;
 mod successor;
 mod system;
 mod usage;
@@ -28,6 +29,7 @@ pub(crate) use codec::{RowEncoder, layout_columns};
 pub use exclusion::Exclusion;
 pub use index::{Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use nested::{push_item, push_value};
+pub use partitions::{Belonging, Bounds, KeyPart, KeyRange, KeyValues, Partitions};
 pub(crate) use successor::Successor;
 pub(crate) use system::system_value;
 pub(crate) use usage::Through;

@@ -99,20 +99,7 @@ fn show(error: &SqlError) -> String {
 }
 
 fn column(number: i16, name: &str, ty: TypeRef) -> Column {
-    Column {
-        number,
-        name: name.into(),
-        ty,
-        not_null: number == 1,
-        default: None,
-        identity: None,
-        generated: None,
-        missing: None,
-        dropped: false,
-        hints: Default::default(),
-        comment: None,
-        acl: None,
-    }
+    Column { not_null: number == 1, ..Column::new(number, name.into(), ty) }
 }
 
 /// `emp(id int4 primary key, name text, dept int4, salary numeric(10,2), tags text[], born date)`

@@ -110,10 +110,7 @@ impl World {
 }
 
 fn column(number: i16, name: &str, ty: TypeRef, not_null: bool) -> Column {
-    let name = name.to_owned();
-    let (default, identity, generated, missing, comment, acl) = (None, None, None, None, None, None);
-    let (dropped, hints) = (false, Default::default());
-    Column { number, name, ty, not_null, default, identity, generated, missing, dropped, hints, comment, acl }
+    Column { not_null, ..Column::new(number, name.to_owned(), ty) }
 }
 
 /// A table of the given columns whose first `keys` columns are the primary key.

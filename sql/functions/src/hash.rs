@@ -5,8 +5,9 @@
 
 use super::Table;
 use super::args::{int8, integer, text};
+use sql_types::registry::Registry;
 use sql_types::types::{Datum, Numeric, order};
-use sql_types::{Result, SqlError};
+use sql_types::{Oid, Result, SqlError};
 
 /// The state that a hash over `length` bytes begins with.
 fn start(length: usize, seed: u64) -> [u32; 3] {
@@ -116,6 +117,41 @@ pub(super) fn hash(value: &Datum, seed: u64) -> Result<u64> {
         Datum::TimeTz(value) => hash_i64(value.micros, seed) ^ hash_u32(value.zone as u32, seed),
         other => return Err(SqlError::internal(format!("no hash of {other:?}"))),
     })
+}
+
+/// Whether `partition_hash` takes values of a type.
+pub fn is_hashable(ty: Oid) -> bool {
+    const NUMBERS: [Oid; 8] =
+        [Oid::BOOL, Oid::INT2, Oid::INT4, Oid::INT8, Oid::OID, Oid::FLOAT4, Oid::FLOAT8, Oid::NUMERIC];
+    const TEXTS: [Oid; 7] =
+        [Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::NAME, Oid::CITEXT, Oid::BYTEA, Oid::UUID];
+    const TIMES: [Oid; 6] =
+        [Oid::DATE, Oid::TIME, Oid::TIMETZ, Oid::TIMESTAMP, Oid::TIMESTAMPTZ, Oid::INTERVAL];
+    let ty = Registry::get().array_element(ty).unwrap_or(ty);
+    NUMBERS.contains(&ty) || TEXTS.contains(&ty) || TIMES.contains(&ty)
+}
+
+/// The hash that picks a row's partition, from the values of the key with their types. It is PostgreSQL's, whose dumps
+/// fill each partition by itself.
+pub fn partition_hash<'v>(key: impl Iterator<Item = (Oid, &'v Datum)>) -> Result<u64> {
+    const SEED: u64 = 0x7A5B_2236_7996_DCFD;
+    key.filter(|(_, value)| !value.is_null()).try_fold(0u64, |all, (ty, value)| {
+        let own = typed_hash(ty, value, SEED)?.wrapping_add(0x49a0_f4dd_15e5_a8e3);
+        Ok(all ^ own.wrapping_add(all << 54).wrapping_add(all >> 7))
+    })
+}
+
+fn typed_hash(ty: Oid, value: &Datum, seed: u64) -> Result<u64> {
+    match (ty, value) {
+        (_, Datum::Null) => Ok(0),
+        (Oid::BPCHAR, _) => hash(&trimmed(value)?, seed),
+        (Oid::CITEXT, Datum::Text(text)) => Ok(hash_bytes(text.to_ascii_lowercase().as_bytes(), seed)),
+        (_, Datum::Bytes(bytes)) => Ok(hash_bytes(bytes, seed)),
+        (_, Datum::Array(array)) => array.items.iter().try_fold(1u64, |all, item| {
+            Ok(all.wrapping_mul(31).wrapping_add(typed_hash(array.element, item, seed)?))
+        }),
+        _ => hash(value, seed),
+    }
 }
 
 /// A type's two functions.

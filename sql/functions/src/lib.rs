@@ -63,6 +63,7 @@ mod xml;
 
 pub use aggregate::{AggregateKernel, AggregateState, Hypothetical, aggregate, hypothetical};
 pub use context::{Caller, KernelContext, ScalarFn};
+pub use hash::{is_hashable, partition_hash};
 pub use locale::check_locale;
 pub use lookup::{by_oid, scalar, set_returning};
 

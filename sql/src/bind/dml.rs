@@ -4,7 +4,6 @@
 use super::Binder;
 use super::assign::named_column;
 use super::coerce::place;
-use super::partition::partition_check;
 use super::scope::Clause;
 use super::subfield::is_field;
 use super::updatable::Command;
@@ -42,8 +41,7 @@ impl Binder<'_> {
         let mut query = self.pop_level();
         self.clause = around;
         let parts = outcome?;
-        let mut row_checks = self.secure(&mut query, &parts)?;
-        row_checks.extend(partition_check(self.catalog, &parts.table)?);
+        let row_checks = self.secure(&mut query, &parts)?;
         // Binding may have seen the table as a view shows it: that is what privileges are asked of.
         let table = self.catalog.get(parts.table.oid()).cloned().unwrap_or_else(|| parts.table.clone());
         query.view = Some(parts.table).filter(|seen| !Arc::ptr_eq(seen, &table));
@@ -64,11 +62,7 @@ impl Binder<'_> {
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
-            Descriptor::Table(table) if table.partition.is_some() => self.partition_target(table, command),
-            Descriptor::Table(table) => {
-                self.view_filter = self.own_rows(table, at);
-                Ok(descriptor)
-            }
+            Descriptor::Table(_) => Ok(descriptor),
             Descriptor::View(view) if command == Command::Merge => {
                 let message = format!("cannot execute MERGE on relation \"{}\"", view.name);
                 Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
@@ -293,6 +287,8 @@ impl Binder<'_> {
         let descriptor = self.target_table(name, command)?;
         let alias = alias.map_or_else(|| descriptor.name().to_owned(), |a| a.name.value.clone());
         let range = self.add_table(&descriptor, alias, true)?;
+        let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
+        self.level().query.ranges[range.0 as usize].kind = self.rows_named(&descriptor, at);
         self.level().query.from.push(FromItem::Range(range));
         Ok(descriptor)
     }

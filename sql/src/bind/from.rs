@@ -8,13 +8,14 @@ use super::stored::Naming;
 use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
 use crate::ir::{Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset};
 use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::join_alias;
+use crate::parse::rewrite::{follows_only, join_alias};
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableSampleKind, TableWithJoins,
 };
+use std::sync::Arc;
 
 impl Binder<'_> {
     /// One comma-separated member of FROM, with its joins.
@@ -74,7 +75,7 @@ impl Binder<'_> {
 
     fn sample(&mut self, item: &FromItem, sample: &ast::TableSample, at: Offset) -> Result<()> {
         let is_table = |level: &super::scope::Level, range: FromIndex| {
-            matches!(level.query.ranges[range.0 as usize].kind, FromKind::Table(_))
+            level.query.ranges[range.0 as usize].kind.table().is_some()
         };
         let range = match item {
             FromItem::Range(range) if is_table(self.level(), *range) => *range,
@@ -144,16 +145,13 @@ impl Binder<'_> {
             Descriptor::Table(table) => {
                 self.refuse_unpopulated(table)?;
                 let columns = self.table_columns(&dotted, table);
-                let some = match self.partition_rows(&descriptor, &columns, at)? {
-                    None => self.allowed_rows(&descriptor, &columns)?,
-                    part => part,
-                };
-                if let Some(query) = some {
+                let kind = self.rows_named(&descriptor, at);
+                if let Some(query) = self.allowed_rows(&kind, &columns)? {
                     let columns = output_columns(&query);
                     let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
                     return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
                 }
-                let entry = FromEntry { kind: FromKind::Table(descriptor.clone()), alias: shown, columns };
+                let entry = FromEntry { kind, alias: shown, columns };
                 self.named_range(entry, Some(descriptor.clone()), alias)
             }
             Descriptor::View(view) => {
@@ -175,6 +173,16 @@ impl Binder<'_> {
                 Err(place(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message), at))
             }
             _ => Err(place(SqlError::not_built(format!("reading \"{name}\"")), at)),
+        }
+    }
+
+    /// What the name of a table at `at` stands for: with those below it, unless ONLY precedes it.
+    pub(super) fn rows_named(&self, descriptor: &Arc<Descriptor>, at: Offset) -> FromKind {
+        let heads =
+            self.catalog.table(descriptor.oid()).is_some_and(|table| self.catalog.heads_family(table));
+        match heads && !at.is_some_and(|at| follows_only(self.text, at)) {
+            true => FromKind::Family(descriptor.clone()),
+            false => FromKind::Table(descriptor.clone()),
         }
     }
 
@@ -244,7 +252,7 @@ impl Binder<'_> {
     pub(super) fn named_range(
         &mut self,
         mut entry: FromEntry,
-        table: Option<std::sync::Arc<Descriptor>>,
+        table: Option<Arc<Descriptor>>,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
         if let Some(alias) = alias {

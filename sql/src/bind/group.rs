@@ -272,7 +272,9 @@ fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     if query.grouping_sets.is_some() {
         return None;
     }
-    let Some(FromKind::Table(table)) = query.ranges.get(column.range.0 as usize).map(|r| &r.kind) else {
+    let Some(FromKind::Table(table) | FromKind::Family(table)) =
+        query.ranges.get(column.range.0 as usize).map(|r| &r.kind)
+    else {
         return None;
     };
     let Descriptor::Table(table) = &**table else { return None };

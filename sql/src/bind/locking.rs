@@ -47,7 +47,9 @@ impl Binder<'_> {
             return fail(SqlState::UNDEFINED_TABLE, message);
         };
         let refused = match &self.level().query.ranges[range.0 as usize].kind {
-            FromKind::Table(_) | FromKind::Virtual(_) | FromKind::Subquery { .. } => return Ok(range),
+            FromKind::Table(_) | FromKind::Family(_) | FromKind::Virtual(_) | FromKind::Subquery { .. } => {
+                return Ok(range);
+            }
             FromKind::Join { .. } => "a join",
             FromKind::Functions { .. } => "a function",
             FromKind::Values(_) => "VALUES",
@@ -93,7 +95,9 @@ fn check_lockable(query: &Query, strength: LockStrength) -> Result<()> {
 }
 
 fn all_ranges(query: &Query) -> Vec<FromIndex> {
-    let lockable = |kind: &FromKind| matches!(kind, FromKind::Table(_) | FromKind::Subquery { .. });
+    let lockable = |kind: &FromKind| {
+        matches!(kind, FromKind::Table(_) | FromKind::Family(_) | FromKind::Subquery { .. })
+    };
     let ranges = query.ranges.iter().enumerate().filter(|(_, entry)| lockable(&entry.kind));
     ranges.map(|(at, _)| FromIndex(at as u32)).collect()
 }

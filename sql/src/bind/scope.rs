@@ -474,10 +474,7 @@ impl Binder<'_> {
 }
 
 fn system_column(item: &Item, name: &str) -> Option<Expr> {
-    // The rows of a partitioned table are in one place: none knows the OID of its partition.
-    let in_partitions =
-        matches!(item.table.as_deref(), Some(Descriptor::Table(t)) if t.partitioned.is_some());
-    if !item.has_system_columns || (in_partitions && name == "tableoid") {
+    if !item.has_system_columns {
         return None;
     }
     let (_, number, ty) = SYSTEM_COLUMNS.iter().find(|c| c.0 == name)?;

@@ -138,18 +138,14 @@ impl Binder<'_> {
     }
 
     /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
-    pub(super) fn allowed_rows(
-        &self,
-        descriptor: &Arc<Descriptor>,
-        columns: &[FromColumn],
-    ) -> Result<Option<Query>> {
-        let Descriptor::Table(table) = &**descriptor else { return Ok(None) };
+    pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
+        let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
         if !is_subject(self.catalog, self.role, table) {
             return Ok(None);
         }
         self.refuse_silence(table)?;
         let filter = all_of(self.visible(table, PolicyCommand::Select)?);
-        Ok(Some(Query { secured: true, ..some_rows(descriptor, table.oid, columns, filter) }))
+        Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
     }
 
     /// Keeps a modification to the rows that the policies allow; what new rows have to meet.
@@ -251,17 +247,16 @@ fn reads_target(expr: &Expr) -> bool {
     found
 }
 
-/// The query of some rows of a table; their columns come from `origin`.
-pub(super) fn some_rows(table: &Arc<Descriptor>, origin: Oid, columns: &[FromColumn], filter: Expr) -> Query {
+/// The query of some rows of a table.
+fn some_rows(kind: FromKind, table: &TableDescriptor, columns: &[FromColumn], filter: Expr) -> Query {
     let range = FromIndex(0);
     let target = |column: &FromColumn| {
         let own = ColumnRef { levels_up: 0, range, column: column.number };
         let expr = Expr::new(ExprKind::Column(own), column.ty);
-        Target { expr, name: column.name.clone(), origin: Some((origin, column.number)), junk: false }
+        Target { expr, name: column.name.clone(), origin: Some((table.oid, column.number)), junk: false }
     };
-    let kind = FromKind::Table(table.clone());
     Query {
-        ranges: vec![FromEntry { kind, alias: table.name().to_owned(), columns: columns.to_vec() }],
+        ranges: vec![FromEntry { kind, alias: table.name.clone(), columns: columns.to_vec() }],
         from: vec![FromItem::Range(range)],
         filter: Some(filter),
         targets: columns.iter().map(target).collect(),
@@ -269,7 +264,7 @@ pub(super) fn some_rows(table: &Arc<Descriptor>, origin: Oid, columns: &[FromCol
     }
 }
 
-pub(super) fn truth(value: bool) -> Expr {
+fn truth(value: bool) -> Expr {
     Expr::constant(Datum::Bool(value), TypeRef::of(Oid::BOOL))
 }
 

@@ -258,7 +258,7 @@ fn columns_read(query: &Query) -> Vec<(Oid, i16)> {
             let ExprKind::Column(c) = &e.kind else { return };
             let level = depth.checked_sub(usize::from(c.levels_up)).and_then(|level| levels.get(level));
             let entry = level.and_then(|ranges| ranges.get(c.range.0 as usize));
-            if let Some(FromKind::Table(table)) = entry.map(|entry| &entry.kind) {
+            if let Some(FromKind::Table(table) | FromKind::Family(table)) = entry.map(|entry| &entry.kind) {
                 columns.push((table.oid(), c.column));
             }
         };

@@ -113,6 +113,21 @@ pub const FEATURES: &[Feature] = &[
             object => table_of(object).is_some_and(|table| has_nested_keys(table, catalog)),
         },
     },
+    Feature {
+        // The rows of a partition would be looked for in its partitioned table, those of an heir not at all.
+        name: "families-of-tables",
+        is_in: |object, _| {
+            table_of(object).is_some_and(|table| table.partitioned.is_some() || table.parents().count() > 0)
+        },
+    },
+    Feature {
+        // All columns of the key would be set.
+        name: "foreign-keys-that-set-some-columns",
+        is_in: |object, _| {
+            table_of(object)
+                .is_some_and(|table| table.foreign_keys.iter().any(|key| !key.set_columns.is_empty()))
+        },
+    },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,
     PREPARED_SERIALIZABLE,

@@ -1,21 +1,10 @@
 //! Partitions: parts of a table's rows, each between its bounds.
 
-use super::{CatalogSnapshot, Descriptor, Partition, PartitionBound, RangeEdge, TableDescriptor};
+use super::{CatalogSnapshot, Partition, PartitionBound, RangeEdge, TableDescriptor};
 use crate::Oid;
 use crate::quote::{quote_identifier, quote_literal};
 
 impl CatalogSnapshot {
-    /// The partitions of a table, oldest first.
-    pub fn partitions(&self, table: Oid) -> Vec<&TableDescriptor> {
-        let found = self.objects().filter_map(|d| match &**d {
-            Descriptor::Table(t) if t.partition.as_ref().is_some_and(|p| p.of == table) => Some(t),
-            _ => None,
-        });
-        let mut found: Vec<_> = found.collect();
-        found.sort_unstable_by_key(|t| t.oid);
-        found
-    }
-
     /// The condition, as SQL over the partitioned table, on the rows that a partition has.
     pub fn partition_condition(&self, table: &TableDescriptor, partition: &Partition) -> String {
         if partition.bound != PartitionBound::Default {
@@ -26,18 +15,8 @@ impl CatalogSnapshot {
         if others.is_empty() { "true".to_owned() } else { format!("NOT ({})", others.join(" OR ")) }
     }
 
-    /// The condition on all rows of a partitioned table: some partition has them. `None`: one takes all.
-    pub fn in_a_partition(&self, table: &TableDescriptor) -> Option<String> {
-        let bounds = self.bounds(table.oid);
-        if bounds.contains(&&PartitionBound::Default) {
-            return None;
-        }
-        let all: Vec<String> = bounds.into_iter().map(|bound| within(table, bound)).collect();
-        Some(if all.is_empty() { "false".to_owned() } else { all.join(" OR ") })
-    }
-
     fn bounds(&self, table: Oid) -> Vec<&PartitionBound> {
-        let partitions = self.partitions(table).into_iter();
+        let partitions = self.children(table);
         partitions.filter_map(|t| t.partition.as_ref()).map(|partition| &partition.bound).collect()
     }
 }
@@ -45,10 +24,17 @@ impl CatalogSnapshot {
 /// The rows of a partitioned table within bounds.
 pub(crate) fn within(table: &TableDescriptor, bound: &PartitionBound) -> String {
     let key = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-    let columns = key.iter().filter_map(|number| table.column(*number));
+    let columns = key.iter().filter_map(|part| table.column(part.column));
     let columns: Vec<String> = columns.map(|c| quote_identifier(&c.name)).collect();
     match bound {
         PartitionBound::Default => "true".to_owned(),
+        PartitionBound::Hash { modulus, remainder } => {
+            format!(
+                "satisfies_hash_partition('{}'::oid, {modulus}, {remainder}, {})",
+                table.oid,
+                columns.join(", ")
+            )
+        }
         PartitionBound::List(values) => {
             let column = columns.join(", ");
             let given: Vec<String> = values.iter().flatten().map(|value| quote_literal(value)).collect();

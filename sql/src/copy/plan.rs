@@ -262,7 +262,7 @@ fn plan_out(
     chosen: &[&Column],
 ) -> Result<Planned> {
     let may_travel = cx.info.read_from != ReadFrom::Leader;
-    if may_travel || table.partition.is_some() || is_subject(&cx.catalog, cx.info.role, table) {
+    if may_travel || is_subject(&cx.catalog, cx.info.role, table) {
         return plan_as_text(cx, table, chosen);
     }
     let range_column = |c: &Column| FromColumn { name: c.name.clone(), ty: c.ty, number: c.number };
@@ -302,11 +302,11 @@ fn plan_out(
     })
 }
 
-/// COPY table TO as a written query: for the rows of a partition, for those that policies allow, or for a follower.
+/// COPY table TO as a written query: for the rows that policies allow, or for a follower.
 fn plan_as_text(cx: &PlanContext, table: &TableDescriptor, chosen: &[&Column]) -> Result<Planned> {
     let columns: Vec<String> = chosen.iter().map(|c| quote_identifier(&c.name)).collect();
     let schema = quote_identifier(&schema_name(&cx.catalog, table.schema));
-    let text = format!("SELECT {} FROM {schema}.{}", columns.join(", "), quote_identifier(&table.name));
+    let text = format!("SELECT {} FROM ONLY {schema}.{}", columns.join(", "), quote_identifier(&table.name));
     let statements = parse::parse(&text)?;
     let statement = statements.first().ok_or_else(|| SqlError::internal("a statement vanished"))?;
     let planned = plan_query(cx, statement)?;
@@ -328,24 +328,17 @@ fn plan_in(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
             .with_hint("Use INSERT statements instead."));
     }
-    // What is written to a partition goes to its table.
-    let seen = bind::behind(&cx.catalog, table);
-    let target = seen.as_ref().and_then(|seen| cx.catalog.get(seen.oid())).unwrap_or(descriptor);
-    let row_checks = match &seen {
-        Some(seen) => bind::partition_check(&cx.catalog, seen)?.into_iter().collect(),
-        None => vec![],
-    };
     let modify = Modify {
-        table: target.clone(),
+        table: descriptor.clone(),
         kind: ModifyKind::Insert {
             columns: chosen.iter().map(|c| c.number).collect(),
             source: InsertSource::Values(vec![]),
             on_conflict: None,
             overriding: Some(Overriding::System),
         },
-        query: Query { view: seen, ..Query::default() },
+        query: Query::default(),
         returning: vec![],
-        row_checks,
+        row_checks: vec![],
         current_of: None,
     };
     let bound = Bound::Modify(modify);

@@ -338,7 +338,8 @@ async fn check(cx: &mut ExecContext<'_>, oid: Oid, check: &AstCheck, not_valid: 
         }
     };
     refuse_taken(cx, &table, &name)?;
-    let new = CheckConstraint { oid: cx.node.next_oid().await?, name, expr: text, not_valid, comment: None };
+    let new =
+        CheckConstraint { oid: cx.node.next_oid().await?, name, expr: text, not_valid, ..Default::default() };
     if !not_valid {
         validate_check(cx, &table, &new).await?;
     }

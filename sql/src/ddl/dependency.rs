@@ -161,7 +161,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                 indexes.chain(keys).chain(defaults).chain(policies).for_each(|part| add(part, Bond::Part));
                 owned_sequences(catalog, oid, None, &mut add);
                 if table.partitioned.is_some() {
-                    let partitions = catalog.partitions(oid).into_iter();
+                    let partitions = catalog.children(oid);
                     partitions.for_each(|partition| add(Object::Whole(partition.oid), Bond::Part));
                 }
             }

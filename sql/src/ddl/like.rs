@@ -131,6 +131,7 @@ async fn add_column(
         identity,
         missing: None,
         acl: None,
+        inherited: false,
         ..column
     });
     if identity.is_none() {
@@ -179,6 +180,7 @@ pub(super) async fn make_indexes(copied: &Indexes, table: Oid, cx: &mut ExecCont
         let comment = index.comment.clone().filter(|_| copied.comments);
         let constraint_comment = index.constraint_comment.clone().filter(|_| copied.comments);
         let new = IndexDescriptor {
+            parent: Oid::NONE,
             name,
             columns,
             include,

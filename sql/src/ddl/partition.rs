@@ -55,7 +55,7 @@ pub(super) fn key(table: &TableDescriptor, by: &Expr) -> Result<PartitionKey> {
         if strategy == PartitionStrategy::Range && bind::with_language(column.ty.collation).is_some() {
             return Err(SqlError::not_built("ranges of texts that are sorted by language"));
         }
-        columns.push(column.number);
+        columns.push(IndexColumn { column: column.number, ..IndexColumn::default() });
     }
     if strategy == PartitionStrategy::List && columns.len() > 1 {
         let message = "cannot use \"list\" partition strategy with more than one column";
@@ -84,13 +84,13 @@ pub(super) async fn create(
         return Err(SqlError::not_built("a partition with partitions"));
     }
     change::exclude_users(cx, &whole).await?;
-    let columns: Vec<&Column> = key.columns.iter().filter_map(|number| whole.column(*number)).collect();
+    let columns: Vec<&Column> = key.columns.iter().filter_map(|part| whole.column(part.column)).collect();
     let given = create.for_values.as_ref().unwrap_or(&ForValues::Default);
     let bound = bound(cx, key.strategy, &columns, given)?;
     refuse_empty(cx, &columns, &table.name, &bound)?;
     refuse_overlap(cx, &whole, &columns, &table.name, &bound)?;
     refuse_taken_rows(cx, &whole, &bound).await?;
-    let partition = Some(Partition { of: whole.oid, bound });
+    let partition = Some(Partition { of: whole.oid, bound, has_rows: true });
     let table = follow(cx, TableDescriptor { partition, ..table }, &whole).await?;
     change::create(cx, Descriptor::Table(table)).await?;
     renew(cx, whole.oid).await
@@ -220,7 +220,7 @@ fn refuse_overlap(
     bound: &PartitionBound,
 ) -> Result<()> {
     let refused = |message| Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
-    for other in cx.txn.catalog().snapshot().partitions(whole.oid) {
+    for other in cx.txn.catalog().snapshot().children(whole.oid) {
         let Some(partition) = &other.partition else { continue };
         let overlap = match (bound, &partition.bound) {
             (PartitionBound::Default, PartitionBound::Default) => {
@@ -279,7 +279,7 @@ async fn refuse_taken_rows(
     let catalog = cx.txn.catalog().snapshot();
     let is_default =
         |t: &&TableDescriptor| matches!(&t.partition, Some(p) if p.bound == PartitionBound::Default);
-    let Some(default) = catalog.partitions(whole.oid).into_iter().find(is_default) else { return Ok(()) };
+    let Some(default) = catalog.children(whole.oid).find(is_default) else { return Ok(()) };
     let name = default.name.clone();
     let text = format!("NOT {}", within(whole, bound));
     let condition = bind_stored_condition(catalog, &text, whole, Kept::Check)?;
@@ -323,7 +323,7 @@ async fn follow(
 pub(super) async fn update(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(whole) = catalog.table(table).cloned() else { return Ok(()) };
-    let partitions: Vec<TableDescriptor> = catalog.partitions(table).into_iter().cloned().collect();
+    let partitions: Vec<TableDescriptor> = catalog.children(table).cloned().collect();
     for old in partitions {
         let new = Descriptor::Table(follow(cx, old.clone(), &whole).await?);
         if encode(&Descriptor::Table(old))? != encode(&new)? {
@@ -399,7 +399,8 @@ pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Re
     };
     if let (Some(key), Some((verb, name))) = (&table.partitioned, changed) {
         let name = fold(name);
-        let in_key = table.column_named(&name).is_some_and(|c| key.columns.contains(&c.number));
+        let in_key =
+            table.column_named(&name).is_some_and(|c| key.columns.iter().any(|part| part.column == c.number));
         if in_key && verb != "rename" {
             return Err(refused(format!(
                 "cannot {verb} column \"{name}\" because it is part of the partition key of relation \"{}\"",
@@ -429,8 +430,8 @@ pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Re
 /// A unique key of a partitioned table has the columns that tell the partition.
 pub(super) fn require_key(table: &TableDescriptor, columns: &[IndexColumn], kind: &str) -> Result<()> {
     let key = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-    let lacks = |number: &&i16| !columns.iter().any(|c| c.column == **number);
-    let Some(missing) = key.iter().find(lacks).and_then(|number| table.column(*number)) else {
+    let lacks = |part: &&IndexColumn| !columns.iter().any(|c| c.column == part.column);
+    let Some(missing) = key.iter().find(lacks).and_then(|part| table.column(part.column)) else {
         return Ok(());
     };
     let message = "unique constraint on partitioned table must include all partitioning columns";

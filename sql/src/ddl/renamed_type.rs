@@ -118,16 +118,16 @@ impl Renaming<'_> {
     fn bounds(&self, partition: &mut Partition) {
         let Some(whole) = self.before.table(partition.of) else { return };
         let key = whole.partitioned.iter().flat_map(|key| &key.columns);
-        for (at, column) in key.filter_map(|number| whole.column(*number)).enumerate() {
+        for (at, ty) in key.filter_map(|part| part.type_in(whole)).enumerate() {
             match &mut partition.bound {
-                PartitionBound::Default => {}
+                PartitionBound::Default | PartitionBound::Hash { .. } => {}
                 PartitionBound::List(values) => {
-                    values.iter_mut().flatten().for_each(|text| self.value(column.ty, text));
+                    values.iter_mut().flatten().for_each(|text| self.value(ty, text));
                 }
                 PartitionBound::Range { from, to } => {
                     for edge in [from.get_mut(at), to.get_mut(at)] {
                         if let Some(RangeEdge::Value(text)) = edge {
-                            self.value(column.ty, text);
+                            self.value(ty, text);
                         }
                     }
                 }

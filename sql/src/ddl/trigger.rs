@@ -66,6 +66,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         new_table: create.new_table.as_ref().map(fold),
         fires: Fires::Origin,
         comment: None,
+        parent: Oid::NONE,
     };
     if let Some(condition) = &create.condition {
         check_condition(&trigger, &table, condition, cx)?;

@@ -112,7 +112,7 @@ async fn new_check(
         let message = format!("constraint \"{name}\" for domain already exists");
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
     }
-    Ok(CheckConstraint { oid: cx.node.next_oid().await?, name, expr: text, not_valid: false, comment: None })
+    Ok(CheckConstraint { oid: cx.node.next_oid().await?, name, expr: text, ..Default::default() })
 }
 
 /// A type that is not built in, by name; for a row type, its relation.

@@ -54,7 +54,7 @@ fn whole_row(query: &Query, range: FromIndex, may_be_absent: bool) -> Expr {
     }
     // Every row of a table has the table's number. Elsewhere a row of nulls passes for none.
     let witness = match entry.kind {
-        FromKind::Table(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
+        FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
         _ => row.clone(),
     };
     let is_null = ExprKind::IsNull { arg: Box::new(witness), negated: false };

@@ -14,7 +14,7 @@ use crate::{Oid, Result};
 
 fn key_columns(table: &TableDescriptor) -> Vec<&Column> {
     let key = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-    key.iter().filter_map(|number| table.column(*number)).collect()
+    key.iter().filter_map(|part| table.column(part.column)).collect()
 }
 
 /// `pg_partitioned_table`.
@@ -25,14 +25,14 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
         let columns = key_columns(table);
         let is_default =
             |t: &&TableDescriptor| matches!(&t.partition, Some(p) if p.bound == PartitionBound::Default);
-        let default = cx.catalog.partitions(table.oid).into_iter().find(is_default);
+        let default = cx.catalog.children(table.oid).find(is_default);
         let class = |c: &&Column| operator_class(cx.catalog, c.ty.oid).unwrap_or(Oid::NONE);
         let known = [
             ("partrelid", oid(table.oid)),
             ("partstrat", letter(if key.strategy == PartitionStrategy::Range { 'r' } else { 'l' })),
             ("partnatts", count(columns.len())),
             ("partdefid", oid(default.map_or(Oid::NONE, |table| table.oid))),
-            ("partattrs", int2vector(key.columns.iter().copied())),
+            ("partattrs", int2vector(key.columns.iter().map(|part| part.column))),
             ("partclass", oidvector(columns.iter().map(class))),
             ("partcollation", oidvector(columns.iter().map(|c| c.ty.collation))),
         ];
@@ -77,6 +77,9 @@ pub(super) fn bound_shown(names: &Names<'_>, table: &TableDescriptor) -> Option<
     let columns = key_columns(names.catalog.table(partition.of)?);
     Some(match &partition.bound {
         PartitionBound::Default => "DEFAULT".to_owned(),
+        PartitionBound::Hash { modulus, remainder } => {
+            format!("FOR VALUES WITH (modulus {modulus}, remainder {remainder})")
+        }
         PartitionBound::List(values) => {
             let value = |value: &Option<String>| match (value, columns.first()) {
                 (Some(value), Some(column)) => literal(column, value),
@@ -132,8 +135,7 @@ pub(crate) fn tree(names: &Names<'_>, table: Oid) -> Vec<Datum> {
             vec![row(table, Some(partition.of), true, 0)]
         }
         Some(TableDescriptor { partitioned: Some(_), .. }) => {
-            let partitions = names.catalog.partitions(table);
-            let below = partitions.into_iter().map(|p| row(p.oid, Some(table), true, 1));
+            let below = names.catalog.children(table).map(|p| row(p.oid, Some(table), true, 1));
             std::iter::once(row(table, None, false, 0)).chain(below).collect()
         }
         _ => vec![],

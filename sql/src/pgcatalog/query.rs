@@ -100,7 +100,7 @@ impl<'a> Printer<'a> {
     /// What an item of FROM is called: by its alias, or by the name that its relation has today.
     fn range_name<'c>(&'c self, range: &'c FromEntry) -> &'c str {
         let relation = match &range.kind {
-            FromKind::Table(table) => Some(table),
+            FromKind::Table(table) | FromKind::Family(table) => Some(table),
             FromKind::Subquery { query, .. } => query.view.as_ref(),
             _ => None,
         };
@@ -401,7 +401,7 @@ impl<'a> Printer<'a> {
             _ => range.alias.clone(),
         };
         let own_name = match &range.kind {
-            FromKind::Table(table) => self.relation(table.oid()),
+            FromKind::Table(table) | FromKind::Family(table) => self.relation(table.oid()),
             FromKind::Virtual(oid) => self.relation(*oid),
             FromKind::Subquery { query: inner, lateral } => match &inner.view {
                 Some(view) => self.relation(view.oid()),
@@ -736,7 +736,7 @@ fn join_words(kind: JoinKind, has_condition: bool) -> &'static str {
 /// The columns that a table of FROM got since the query was written.
 fn added_columns(range: &FromEntry) -> impl Iterator<Item = &str> {
     let table = match &range.kind {
-        FromKind::Table(table) => match &**table {
+        FromKind::Table(table) | FromKind::Family(table) => match &**table {
             Descriptor::Table(table) => Some(table),
             _ => None,
         },
@@ -750,7 +750,7 @@ fn added_columns(range: &FromEntry) -> impl Iterator<Item = &str> {
 /// The relation that a column of FROM is one of, and the column's name there.
 fn source_column(range: &FromEntry, number: i16) -> Option<(Oid, &str)> {
     let descriptor = match &range.kind {
-        FromKind::Table(table) => table,
+        FromKind::Table(table) | FromKind::Family(table) => table,
         FromKind::Subquery { query, .. } => query.view.as_ref()?,
         _ => return None,
     };

@@ -225,7 +225,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
                 (_, Some(_)) => 'p',
                 _ => 'r',
             },
-            has_partitions: t.partitioned.is_some() && !catalog.partitions(t.oid).is_empty(),
+            has_partitions: catalog.children(t.oid).next().is_some(),
             bound: partition::bound_shown(names, t),
             replica_identity: t.replica_identity,
             of_type: if t.of_type == Oid::NONE { Oid::NONE } else { derived::row_type(t.of_type) },

@@ -562,14 +562,7 @@ impl RowCompiler<'_> {
         let slot =
             |column: ColumnRef| usize::try_from(column.column - 1).ok().filter(|slot| *slot < self.width);
         let checks = self.modify.row_checks.iter();
-        let checks = checks.map(|c| Ok((c.rule.clone(), compile(&c.condition, &slot)?)));
-        let mut checks = checks.collect::<Result<Vec<_>>>()?;
-        if self.table.partitioned.is_some()
-            && let Some(text) = self.cx.catalog.in_a_partition(self.table)
-        {
-            checks.push((RowRule::AnyPartition, self.stored_expr(&text, TypeRef::of(Oid::BOOL))?));
-        }
-        Ok(checks)
+        checks.map(|c| Ok((c.rule.clone(), compile(&c.condition, &slot)?))).collect()
     }
 
     fn checks(&self) -> Result<Vec<(String, Compiled)>> {

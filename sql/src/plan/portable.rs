@@ -79,7 +79,7 @@ impl<'c> Look<'c> {
         for entry in &query.ranges {
             match &entry.kind {
                 FromKind::Table(table) => self.table(table),
-                FromKind::Virtual(_) | FromKind::Given(_) => self.passes = false,
+                FromKind::Family(_) | FromKind::Virtual(_) | FromKind::Given(_) => self.passes = false,
                 FromKind::Subquery { .. }
                 | FromKind::Values(_)
                 | FromKind::Functions { .. }

@@ -4,7 +4,7 @@
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Bound, CteBody, FromIndex, FromKind, Modify, Query};
+use crate::ir::{Bound, CteBody, FromIndex, Modify, Query};
 use crate::words::LockStrength;
 use txn::{LockObject, TableMode};
 
@@ -104,7 +104,7 @@ impl Locks {
 
     fn add_query(&mut self, query: &Query) {
         for (at, entry) in query.ranges.iter().enumerate() {
-            if let FromKind::Table(descriptor) = &entry.kind
+            if let Some(descriptor) = entry.kind.table()
                 && let Descriptor::Table(table) = &**descriptor
             {
                 let strength = query.lock_on(FromIndex(at as u32)).map(|lock| lock.strength);

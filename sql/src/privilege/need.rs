@@ -113,8 +113,10 @@ impl<'q> Needs<'q> {
         let mut needs = vec![];
         for (at, range) in ranges.iter().enumerate() {
             let need = match &range.kind {
-                FromKind::Table(_) if at == 0 && target.is_some() => target,
-                FromKind::Table(table) => Some(self.add(Relation::Own(table.clone()), privileges)),
+                FromKind::Table(_) | FromKind::Family(_) if at == 0 && target.is_some() => target,
+                FromKind::Table(table) | FromKind::Family(table) => {
+                    Some(self.add(Relation::Own(table.clone()), privileges))
+                }
                 FromKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
                     Some(table) => Some(self.add(Relation::Builtin(table), privileges)),
                     None => {
@@ -395,8 +397,7 @@ impl Need {
             return Ok(());
         }
         // Binding sees the table behind a view as one of the view's name.
-        let is_view = matches!(&**descriptor, Descriptor::Table(seen) if seen.partition.is_none()
-            && catalog.table(seen.oid).is_some_and(|own| own.name != seen.name));
+        let is_view = matches!(&**descriptor, Descriptor::Table(seen) if catalog.table(seen.oid).is_some_and(|own| own.name != seen.name));
         if is_view {
             return Err(denied(ObjectKind::View, descriptor.name()));
         }

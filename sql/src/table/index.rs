@@ -32,7 +32,7 @@ pub enum IndexSource {
 #[derive(Clone, Debug)]
 pub struct IndexExpr {
     pub bound: Expr,
-    compiled: Compiled,
+    pub(super) compiled: Compiled,
 }
 
 #[derive(Clone, Debug)]

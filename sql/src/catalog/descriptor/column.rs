@@ -31,6 +31,9 @@ pub struct Column {
     pub acl: Option<Vec<AclItem>>,
     #[serde(default)]
     pub hints: ColumnHints,
+    /// It is there only because a parent of its table has it, and goes with the last of these.
+    #[serde(default)]
+    pub inherited: bool,
 }
 
 /// What somebody has set for a column that changes no answer: it is kept, shown and dumped. PostgreSQL's letters.
@@ -61,6 +64,7 @@ impl Column {
             comment: None,
             acl: None,
             hints: ColumnHints::default(),
+            inherited: false,
         }
     }
 

@@ -14,6 +14,12 @@ pub struct CheckConstraint {
     pub not_valid: bool,
     #[serde(default)]
     pub comment: Option<String>,
+    /// NO INHERIT: the tables that inherit from this one do not get it.
+    #[serde(default)]
+    pub no_inherit: bool,
+    /// It is there only because a parent of its table has it, and goes with the last of these.
+    #[serde(default)]
+    pub inherited: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -44,6 +50,12 @@ pub struct ForeignKey {
     pub unfollowed: bool,
     #[serde(default)]
     pub comment: Option<String>,
+    /// Of a partition: the key of the partitioned table that it is a part of.
+    #[serde(default)]
+    pub parent: Oid,
+    /// The columns that ON DELETE SET NULL or SET DEFAULT changes; empty: all of the key.
+    #[serde(default)]
+    pub set_columns: Vec<i16>,
 }
 
 impl ForeignKey {

@@ -51,6 +51,9 @@ pub struct IndexDescriptor {
     /// Whether a replica knows the table's rows by it.
     #[serde(default)]
     pub replica_identity: bool,
+    /// Of a partition: the index of the partitioned table that it is a part of.
+    #[serde(default)]
+    pub parent: Oid,
 }
 
 impl IndexDescriptor {

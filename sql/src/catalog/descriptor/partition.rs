@@ -1,20 +1,38 @@
 //! Partitioned tables and their partitions.
 
+use super::IndexColumn;
 use crate::Oid;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// What tells the partition that a row is in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionKey {
     pub strategy: PartitionStrategy,
-    /// Column numbers.
-    pub columns: Vec<i16>,
+    /// Columns and expressions, each ascending.
+    #[serde(deserialize_with = "key_columns")]
+    pub columns: Vec<IndexColumn>,
+}
+
+/// Format version 1 has the numbers of columns alone.
+fn key_columns<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<IndexColumn>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Stored {
+        Number(i16),
+        Whole(IndexColumn),
+    }
+    let whole = |stored| match stored {
+        Stored::Number(column) => IndexColumn { column, ..IndexColumn::default() },
+        Stored::Whole(column) => column,
+    };
+    Ok(Vec::<Stored>::deserialize(from)?.into_iter().map(whole).collect())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionStrategy {
     Range,
     List,
+    Hash,
 }
 
 impl PartitionStrategy {
@@ -22,6 +40,7 @@ impl PartitionStrategy {
         match self {
             PartitionStrategy::Range => "RANGE",
             PartitionStrategy::List => "LIST",
+            PartitionStrategy::Hash => "HASH",
         }
     }
 }
@@ -31,6 +50,9 @@ pub struct Partition {
     /// The partitioned table.
     pub of: Oid,
     pub bound: PartitionBound,
+    /// `false` in format version 1, where its rows lie in the storage of the partitioned table until they are migrated.
+    #[serde(default)]
+    pub has_rows: bool,
 }
 
 /// The values of the key that a partition takes, in neutral text form.
@@ -42,13 +64,16 @@ pub enum PartitionBound {
     List(Vec<Option<String>>),
     /// `to` is outside. An edge a column of the key.
     Range { from: Vec<RangeEdge>, to: Vec<RangeEdge> },
+    /// Those whose hash leaves the remainder.
+    Hash { modulus: u32, remainder: u32 },
 }
 
+/// Where a range begins or ends, in one column of the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RangeEdge {
+pub enum RangeEdge<V = String> {
     /// MINVALUE.
     Lowest,
-    Value(String),
+    Value(V),
     /// MAXVALUE.
     Highest,
 }

@@ -49,12 +49,15 @@ pub struct TableDescriptor {
     pub row_security: RowSecurity,
     #[serde(default)]
     pub statistics: Vec<ExtendedStatistics>,
-    /// PARTITION BY: every row has to be in one of its partitions.
+    /// PARTITION BY: it has no rows of its own, each is in one of its partitions.
     #[serde(default)]
     pub partitioned: Option<PartitionKey>,
-    /// PARTITION OF: it has no rows of its own, but a part of another table's.
+    /// PARTITION OF.
     #[serde(default)]
     pub partition: Option<Partition>,
+    /// INHERITS, in order.
+    #[serde(default)]
+    pub inherits: Vec<Oid>,
     #[serde(default)]
     pub replica_identity: ReplicaIdentity,
     /// The composite type whose attributes the columns of a typed table are.

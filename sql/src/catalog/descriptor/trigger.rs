@@ -39,6 +39,9 @@ pub struct Trigger {
     pub fires: Fires,
     #[serde(default)]
     pub comment: Option<String>,
+    /// Of a partition: the trigger of the partitioned table that it is a copy of.
+    #[serde(default)]
+    pub parent: Oid,
 }
 
 impl Trigger {

@@ -24,7 +24,7 @@ pub(super) async fn restore(
     let then = &source.catalog;
     let old = find(then, name, cx)?;
     let (schema, name) = target(then, old, new_name, cx)?;
-    let tables: Vec<&TableDescriptor> = std::iter::once(old).chain(then.partitions(old.oid)).collect();
+    let tables: Vec<&TableDescriptor> = std::iter::once(old).chain(then.children(old.oid)).collect();
     let own: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
     let parts = parts(then, old.oid, &own);
     let oids = renumbering(then, &parts, (schema, old.owner), cx).await?;

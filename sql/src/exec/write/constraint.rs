@@ -7,8 +7,7 @@ use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::ir::RowRule;
 use crate::plan::{ModifyPlan, Plan};
-use crate::privilege::tell::{Told, may_know, told};
-use crate::quote::quote_identifier;
+use crate::privilege::tell::{Told, told};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use smallvec::SmallVec;
@@ -60,7 +59,7 @@ pub(crate) fn complete_row(modify: &ModifyPlan, eval: &EvalContext<'_>, values: 
     }
     for (rule, check) in &modify.row_checks {
         if !matches!(check.eval(eval, values)?, Datum::Bool(true)) {
-            return Err(refused(modify, eval, rule, values));
+            return Err(refused(modify, rule));
         }
     }
     for column in &modify.not_null {
@@ -76,32 +75,9 @@ pub(crate) fn complete_row(modify: &ModifyPlan, eval: &EvalContext<'_>, values: 
     Ok(())
 }
 
-fn refused(modify: &ModifyPlan, eval: &EvalContext<'_>, rule: &RowRule, values: &[Datum]) -> SqlError {
-    let table = &modify.codec.table;
-    let error = |message| SqlError::new(SqlState::CHECK_VIOLATION, message);
+fn refused(modify: &ModifyPlan, rule: &RowRule) -> SqlError {
     match rule {
         RowRule::Policy(policy) => policy_violation(modify, policy.as_deref()),
-        RowRule::Partition { schema, name } => {
-            let error = error(format!("new row for relation \"{name}\" violates partition constraint"));
-            with_row(error, modify, eval, values)
-                .with_table(schema_name(eval.call.catalog, *schema), name.clone())
-        }
-        RowRule::AnyPartition => {
-            let key = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-            let columns: Vec<_> = key.iter().filter_map(|number| table.column(*number)).collect();
-            let names: Vec<String> = columns.iter().map(|c| quote_identifier(&c.name)).collect();
-            let key = columns.iter().map(|c| (c.ty.oid, values[c.number as usize - 1].clone()));
-            let (names, key) = (names.join(", "), row_text(key, eval));
-            let error = error(format!("no partition of relation \"{}\" found for row", table.name));
-            let numbers = columns.iter().map(|column| column.number);
-            let error = match may_know(eval.call.catalog, eval.call.session.role, table, numbers) {
-                true => {
-                    error.with_detail(format!("Partition key of the failing row contains ({names}) = {key}."))
-                }
-                false => error,
-            };
-            error.with_table(schema_name(eval.call.catalog, table.schema), table.name.clone())
-        }
     }
 }
 
@@ -114,13 +90,8 @@ fn policy_violation(modify: &ModifyPlan, policy: Option<&str>) -> SqlError {
 
 /// The relation that the statement names: its schema and name.
 fn named<'m>(modify: &'m ModifyPlan, eval: &EvalContext<'_>) -> (String, &'m str) {
-    let partition = modify.row_checks.iter().find_map(|(rule, _)| match rule {
-        RowRule::Partition { schema, name } => Some((*schema, name.as_str())),
-        _ => None,
-    });
     let table = &modify.codec.table;
-    let (schema, name) = partition.unwrap_or((table.schema, &table.name));
-    (schema_name(eval.call.catalog, schema), name)
+    (schema_name(eval.call.catalog, table.schema), &table.name)
 }
 
 /// With the failing row as its detail, as far as the role may know it.

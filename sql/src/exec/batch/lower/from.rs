@@ -248,6 +248,7 @@ impl Lowerer {
                 let rel = self.table(range, descriptor, filterable, query, cx)?;
                 self.sampled(rel, range, sample)
             }
+            FromKind::Family(_) => Err(SqlError::not_built("reading a table with those below it")),
             FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
             FromKind::Values(rows) => {
                 if rows.iter().flatten().any(has_subquery) {
