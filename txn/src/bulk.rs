@@ -38,6 +38,12 @@ const FIRST_RUN: usize = 8 << 20;
 /// Bytes that a run grows by before the account of open transactions hears of it.
 const STEP: usize = 64 << 10;
 
+/// Indexes of a run that is taken for one table's.
+const FEW_INDEXES: usize = 32;
+
+/// Writes that are worth a file. Indexes with fewer share one: a run may be of a thousand partitions.
+const FILE_WRITES: usize = 16_384;
+
 /// Stands for "any key may be written".
 const NOT_UNIQUE: u32 = u32::MAX;
 
@@ -47,6 +53,8 @@ pub struct Run {
     arena: Vec<u8>,
     /// By index, in the caller's numbering.
     entries: Vec<Vec<Entry>>,
+    /// Of all indexes.
+    writes: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -71,11 +79,15 @@ pub struct RunWrite<'r> {
 
 impl Run {
     pub fn new(indexes: usize) -> Run {
-        Run { arena: vec![], entries: vec![vec![]; indexes] }
+        Run { arena: vec![], entries: vec![vec![]; indexes], writes: 0 }
     }
 
-    /// Adds a write to an index. The run must stay below 4 GiB.
+    /// Adds a write to an index, which may be a new one. The run must stay below 4 GiB.
     pub fn push(&mut self, index: usize, write: RunWrite<'_>) {
+        if index >= self.entries.len() {
+            self.entries.resize_with(index + 1, Vec::new);
+        }
+        self.writes += 1;
         let at = u32::try_from(self.arena.len()).expect("a run is far smaller than 4 GiB");
         self.arena.extend_from_slice(write.key);
         self.arena.extend_from_slice(write.row);
@@ -89,19 +101,23 @@ impl Run {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.entries.iter().all(Vec::is_empty)
+        self.writes == 0
     }
 
     /// Memory that the run takes.
     pub fn bytes(&self) -> usize {
-        self.arena.len()
-            + self.entries.iter().map(|entries| entries.len() * size_of::<Entry>()).sum::<usize>()
+        self.arena.len() + self.writes * size_of::<Entry>()
     }
 
     /// Empties the run and keeps its memory.
     pub fn clear(&mut self) {
         self.arena.clear();
-        self.entries.iter_mut().for_each(Vec::clear);
+        // Of many tables the next run may fill others: each would keep the room of its fullest.
+        match self.entries.len() > FEW_INDEXES {
+            true => self.entries.fill_with(Vec::new),
+            false => self.entries.iter_mut().for_each(Vec::clear),
+        }
+        self.writes = 0;
     }
 
     /// Brings every index into key order; writes of one key stay in the order of their adding.
@@ -127,8 +143,28 @@ impl Run {
         })
     }
 
-    pub(crate) fn indexes(&self) -> Range<usize> {
+    pub fn indexes(&self) -> Range<usize> {
         0..self.entries.len()
+    }
+
+    /// The indexes of a sorted run that have writes, in key order, by the file that they go to.
+    fn files(&self) -> Vec<Vec<usize>> {
+        let first = |index| Some((self.index(index).next()?.key, index));
+        let mut all: Vec<(&[u8], usize)> = self.indexes().filter_map(first).collect();
+        all.sort_unstable();
+        let (mut files, mut writes) = (Vec::<Vec<usize>>::new(), 0);
+        for (_, index) in all {
+            let own = self.entries[index].len();
+            writes += own;
+            match files.last_mut().filter(|_| writes <= FILE_WRITES) {
+                Some(file) => file.push(index),
+                None => {
+                    files.push(vec![index]);
+                    writes = own;
+                }
+            }
+        }
+        files
     }
 
     /// The keys of one index that have to be new.
@@ -334,9 +370,9 @@ fn stage(db: &Arc<TxnDb>, large: &Large, run: &Run, at: Position) -> Result<File
     let mut files = Files::new(db, Space::Intent);
     let mut keys = AreaKeys::new(RANGE, large.id);
     let mut value = vec![];
-    for index in 0..run.entries.len() {
+    for indexes in run.files() {
         files.write(&mut |file| {
-            run.index(index).try_for_each(|write| {
+            indexes.iter().flat_map(|index| run.index(*index)).try_for_each(|write| {
                 let expect = match write.unique {
                     Some(constraint) => Expect::Absent { constraint },
                     None => Expect::Any,
@@ -369,5 +405,17 @@ mod tests {
         assert_eq!(last, RunWrite { key: b"b", row: b"row", unique: Some(7), mark: 3 });
         run.clear();
         assert!(run.is_empty() && run.bytes() == 0);
+    }
+
+    #[test]
+    fn small_indexes_share_a_file_in_key_order() {
+        let mut run = Run::new(0);
+        for (index, key, writes) in
+            [(0, "c", 1), (1, "b", FILE_WRITES), (3, "e", 2), (4, "a", 1), (5, "d", 1)]
+        {
+            let write = RunWrite { key: key.as_bytes(), row: b"", unique: None, mark: 0 };
+            (0..writes).for_each(|_| run.push(index, write));
+        }
+        assert_eq!(run.files(), [vec![4], vec![1], vec![0, 5, 3]]);
     }
 }
