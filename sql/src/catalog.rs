@@ -4,6 +4,7 @@
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
 //! - `rows`: types whose values are rows; `family`: tables below others; `partitions`: their bounds as SQL; `collations`.
+//! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
@@ -25,6 +26,7 @@ mod rows;
 pub(crate) mod sagas;
 pub(crate) mod sequences;
 pub mod store;
+mod unmigrated;
 
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,

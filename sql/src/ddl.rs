@@ -14,6 +14,7 @@
 //!   expressions kept as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
+//! - `migrate`: partitioned tables of older builds get the storage of today.
 //! - `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
 
 mod aggregate;
@@ -42,6 +43,7 @@ mod hint;
 mod index;
 mod large_object;
 mod like;
+mod migrate;
 mod names;
 mod online;
 mod owner;
@@ -74,6 +76,7 @@ mod view;
 mod volatility;
 
 pub(crate) use database::is_template;
+pub(crate) use migrate::migrate;
 pub(crate) use restore::database_scope;
 pub(crate) use schema::create_own as create_own_schema;
 pub(crate) use statement::run;

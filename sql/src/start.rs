@@ -1,4 +1,6 @@
-//! Puts the layers of a node together.
+//! Puts the layers of a node together. `migration`: what it does to the tables of older builds first.
+
+mod migration;
 
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
@@ -11,6 +13,7 @@ use txn::TxnDb;
 pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> {
     let engine = Engine::new(options.memory_bytes, batch::planner)?;
     let node = SqlNode::load(db, options, engine).await?;
+    migration::run(&node).await;
     jobs::start(&node);
     Ok(node)
 }

@@ -39,6 +39,19 @@ pub(crate) const PREPARED_SERIALIZABLE: Feature =
 /// Sessions would begin with other settings than ALTER SYSTEM has stored.
 pub(crate) const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
+/// The rows of a partition would be looked for in its partitioned table, those of an heir not at all. Tables that are
+/// not migrated yet do not have it: older members of a cluster may still come to lead.
+pub(crate) const FAMILIES: Feature = Feature {
+    name: "families-of-tables",
+    is_in: |object, _| {
+        table_of(object).is_some_and(|table| {
+            table.partitioned.as_ref().is_some_and(|key| !key.is_plain())
+                || table.partition.as_ref().is_some_and(|partition| partition.has_rows)
+                || !table.inherits.is_empty()
+        })
+    },
+};
+
 /// All that this build knows. One that has been in a release stays here for ever.
 pub const FEATURES: &[Feature] = &[
     Feature {
@@ -113,13 +126,7 @@ pub const FEATURES: &[Feature] = &[
             object => table_of(object).is_some_and(|table| has_nested_keys(table, catalog)),
         },
     },
-    Feature {
-        // The rows of a partition would be looked for in its partitioned table, those of an heir not at all.
-        name: "families-of-tables",
-        is_in: |object, _| {
-            table_of(object).is_some_and(|table| table.partitioned.is_some() || table.parents().count() > 0)
-        },
-    },
+    FAMILIES,
     Feature {
         // All columns of the key would be set.
         name: "foreign-keys-that-set-some-columns",

@@ -221,6 +221,7 @@ pub(super) fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) ->
 }
 
 async fn lock_table(cx: &mut ExecContext<'_>, table: &TableDescriptor, mode: TableMode) -> Result<()> {
+    cx.txn.catalog().snapshot().refuse_unmigrated(table)?;
     let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let txn = cx.txn.write(cx.node, "ALTER TABLE")?;

@@ -88,7 +88,9 @@ pub(super) async fn copy_span(
         }
         filler.write_if_full(cx).await?;
     }
-    filler.finish(cx).await
+    filler.finish(cx).await?;
+    // Short tables go through the transaction's buffer, and there may be thousands of them.
+    cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)
 }
 
 /// Lets a sequence count on from `state`, by itself.

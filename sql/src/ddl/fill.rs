@@ -11,15 +11,23 @@ pub(super) struct Filler {
     load: Load,
     /// The index that each number stands for.
     indexes: Vec<Oid>,
+    /// What is added to the numbers of `push`.
+    first: usize,
 }
 
 impl Filler {
     pub(super) fn new(cx: &ExecContext<'_>, indexes: Vec<Oid>) -> Filler {
-        Filler { load: Load::new(&cx.node.db, indexes.len()), indexes }
+        Filler { load: Load::new(&cx.node.db, indexes.len()), indexes, first: 0 }
+    }
+
+    /// Where it fills several tables: the numbers of `push` count from `first` on.
+    pub(super) fn count_from(&mut self, first: usize) {
+        self.first = first;
     }
 
     /// Adds a key; an exclusive one must come only once.
     pub(super) fn push(&mut self, index: usize, key: &[u8], value: &[u8], exclusive: bool) {
+        let index = self.first + index;
         let unique = exclusive.then_some(self.indexes[index].0);
         self.load.push(index, RunWrite { key, row: value, unique, mark: 0 });
     }

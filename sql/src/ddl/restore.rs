@@ -31,14 +31,20 @@ pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&
     cx.txn.write(cx.node, "RESTORE")?;
     match &restore.what {
         Restored::Database { name, new_name } => {
-            let source = source::Source::open(&*backups, restore, name, cx).await?;
+            let mut source = source::Source::open(&*backups, restore, name, cx).await?;
+            for table in source.catalog.unmigrated().iter().map(|table| table.oid).collect::<Vec<_>>() {
+                source.migrate(table, cx).await?;
+            }
             database::restore(&source, new_name.as_ref().unwrap_or(name), cx).await?;
             Ok("RESTORE DATABASE")
         }
         Restored::Table { database, name, new_name } => {
             let database = database.clone().unwrap_or_else(|| cx.info.database_name.to_string());
-            let source = source::Source::open(&*backups, restore, &database, cx).await?;
-            table::restore(&source, name, new_name.as_ref(), cx).await?;
+            let mut source = source::Source::open(&*backups, restore, &database, cx).await?;
+            let table = table::find(&source.catalog, name, cx)?;
+            let (table, whole) = (table.oid, table.partition.as_ref().map_or(table.oid, |it| it.of));
+            source.migrate(whole, cx).await?;
+            table::restore(&source, table, new_name.as_ref(), cx).await?;
             Ok("RESTORE TABLE")
         }
     }

@@ -2,15 +2,33 @@
 
 use super::IndexColumn;
 use crate::Oid;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// What tells the partition that a row is in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionKey {
     pub strategy: PartitionStrategy,
     /// Columns and expressions, each ascending.
-    #[serde(deserialize_with = "key_columns")]
+    #[serde(serialize_with = "write_columns", deserialize_with = "key_columns")]
     pub columns: Vec<IndexColumn>,
+}
+
+impl PartitionKey {
+    /// Whether builds read it that know neither hashes nor expressions.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.strategy != PartitionStrategy::Hash && self.columns.iter().all(is_number)
+    }
+}
+
+fn is_number(part: &IndexColumn) -> bool {
+    *part == IndexColumn { column: part.column, ..IndexColumn::default() }
+}
+
+fn write_columns<S: Serializer>(columns: &[IndexColumn], to: S) -> Result<S::Ok, S::Error> {
+    match columns.iter().all(is_number) {
+        true => to.collect_seq(columns.iter().map(|part| part.column)),
+        false => to.collect_seq(columns),
+    }
 }
 
 /// Format version 1 has the numbers of columns alone.

@@ -7,7 +7,7 @@ use super::source::Source;
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
-use crate::ddl::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
+use crate::ddl::duplicate::{add_elsewhere, copy_span, count_from, lasting};
 use crate::ddl::fill::Filler;
 use crate::ddl::{change, table};
 use crate::exec::access::ExecContext;
@@ -48,16 +48,10 @@ pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_
         add_elsewhere(object, cx)?;
     }
     let (sagas, keeps_sagas) = (then.schema(SAGA_SCHEMA), oids.is_empty() && roles.keep_their_oids());
-    for object in objects.iter().filter(|object| keeps_sagas || object.schema() != sagas) {
-        let (Descriptor::Table(old), Some(new)) = (object, here.table(oids.of(object.oid()))) else {
-            continue;
-        };
-        if !oids.is_empty() && has_user_types(old) {
-            Translation { source, here: &here, oids: &oids }.rows(old, cx).await?;
-        } else {
-            copy_rows(&*source.image, (then, old), new, cx).await?;
-        }
-    }
+    let filled = objects.iter().filter(|object| keeps_sagas || object.schema() != sagas);
+    let tables: Vec<_> = filled.filter_map(|object| then.table(object.oid())).collect();
+    let translation = Translation { source, here: &here, oids: &oids };
+    translation.fill(&tables, |table| !oids.is_empty() && has_user_types(table), cx).await?;
     add_large_objects(source, database, &mut roles, cx).await?;
     source.unfinished.iter().for_each(|(_, notice)| cx.notice(notice.clone()));
     roles.tell(cx);

@@ -3,8 +3,8 @@
 use crate::Oid;
 use crate::catalog::kept_text::KEPT_FUNCTION;
 use crate::catalog::{
-    CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexDescriptor,
-    StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, UserCastMethod,
+    CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
+    IndexDescriptor, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, UserCastMethod,
 };
 use crate::oid::derived;
 use crate::types::TypeRef;
@@ -93,16 +93,20 @@ impl Visitor<'_> {
     fn table(&mut self, table: &mut TableDescriptor) {
         self.all([&mut table.oid, &mut table.schema, &mut table.primary_key, &mut table.of_type]);
         self.all(table.partition.as_mut().map(|partition| &mut partition.of));
+        self.all(&mut table.inherits);
+        if let Some(key) = &mut table.partitioned {
+            self.key_columns(&mut key.columns);
+        }
         self.columns(&mut table.columns);
         self.checks(&mut table.checks);
         if let Some(view) = &mut table.materialized {
             self.query(&mut view.query);
         }
         for key in &mut table.foreign_keys {
-            self.all([&mut key.oid, &mut key.referenced_table, &mut key.referenced_index]);
+            self.all([&mut key.oid, &mut key.parent, &mut key.referenced_table, &mut key.referenced_index]);
         }
         for trigger in &mut table.triggers {
-            self.all([&mut trigger.oid, &mut trigger.function]);
+            self.all([&mut trigger.oid, &mut trigger.parent, &mut trigger.function]);
             self.texts(&mut trigger.condition);
             if let Some(constraint) = &mut trigger.constraint {
                 self.all([&mut constraint.oid].into_iter().chain(&mut constraint.referenced));
@@ -122,9 +126,13 @@ impl Visitor<'_> {
 
     fn index(&mut self, index: &mut IndexDescriptor) {
         self.all([&mut index.oid, &mut index.schema, &mut index.table, &mut index.constraint]);
-        self.all(&mut index.exclusion);
+        self.all([&mut index.parent].into_iter().chain(&mut index.exclusion));
         self.texts(&mut index.predicate);
-        for column in &mut index.columns {
+        self.key_columns(&mut index.columns);
+    }
+
+    fn key_columns(&mut self, columns: &mut [IndexColumn]) {
+        for column in columns {
             self.all([&mut column.class, &mut column.collation]);
             self.types(&mut column.expr_type);
             self.texts(&mut column.expr);

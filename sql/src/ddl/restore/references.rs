@@ -72,7 +72,12 @@ fn counterpart(
     let referenced_index =
         referenced_index.ok_or_else(|| notice(format!("{shown} has no such unique key")))?;
     refuse_other_types(cx, &key.name, (child, &key.columns), (parent, &referenced_columns))?;
-    let key =
-        ForeignKey { referenced_table: parent.oid, referenced_index, referenced_columns, ..key.clone() };
+    let key = ForeignKey {
+        parent: Oid::NONE,
+        referenced_table: parent.oid,
+        referenced_index,
+        referenced_columns,
+        ..key.clone()
+    };
     Ok((parent.clone(), key))
 }

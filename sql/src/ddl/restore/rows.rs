@@ -1,16 +1,20 @@
-//! Rows written anew, value by value: a stored value of a user's type holds OIDs, and a key the place of an enum's label.
-//! The entries of indexes are made from the new values.
+//! The rows of restored tables. They are written anew, value by value, where a stored value of a user's type holds OIDs, or a
+//! key the place of an enum's label, and where the backup has those of all partitions in one place. The entries of indexes
+//! are made from the new values then.
 
 use super::oids::Renumbering;
 use super::source::Source;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
+use crate::ddl::migrate::partition_of;
 use crate::ddl::rewrite::write_row;
 use crate::exec::access::ExecContext;
 use crate::expr::{CallContext, DomainRules, EvalContext};
-use crate::table::TableCodec;
+use crate::table::{Partitions, TableCodec};
 use crate::types::{ArrayValue, Datum, TypeLookup, TypeRef};
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result, SqlError, txn_error};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::KvBlock;
 
@@ -21,36 +25,78 @@ pub(super) fn has_user_types(table: &TableDescriptor) -> bool {
 /// From the types of one catalog to those of another.
 pub(super) struct Translation<'t> {
     pub(super) source: &'t Source,
-    /// With the new table and its indexes.
+    /// With the new tables and their indexes.
     pub(super) here: &'t CatalogSnapshot,
     pub(super) oids: &'t Renumbering,
 }
 
 impl Translation<'_> {
-    pub(super) async fn rows(&self, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-        let old = TableCodec::of(&self.source.catalog, table.oid)?;
-        let new = TableCodec::of(self.here, self.oids.of(table.oid))?;
-        let domains = self.changed_domains(table)?;
-        let indexes = new.indexes.iter().map(|index| index.oid);
-        let mut filler = Filler::new(cx, std::iter::once(new.table.primary_key).chain(indexes).collect());
-        let owner = cx.info.of_owner(self.here, new.table.owner);
+    /// Fills the counterparts of some tables. `may_differ`: whether a table's bytes may be wrong here.
+    pub(super) async fn fill(
+        &self,
+        tables: &[&TableDescriptor],
+        may_differ: impl Fn(&TableDescriptor) -> bool,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let then = &self.source.catalog;
+        let mut together: BTreeMap<Oid, Vec<Oid>> = BTreeMap::new();
+        for &old in tables.iter().filter(|table| table.partitioned.is_none()) {
+            match self.source.holder(old) {
+                Some(whole) => together.entry(whole).or_default().push(old.oid),
+                None if may_differ(old) => self.rows(old.oid, &[old.oid], cx).await?,
+                None => {
+                    let new = self.here.table(self.oids.of(old.oid));
+                    let new = new.ok_or_else(|| SqlError::internal("a restored table is not there"))?;
+                    copy_rows(&*self.source.image, (then, old), new, cx).await?;
+                }
+            }
+        }
+        for (whole, partitions) in together {
+            self.rows(whole, &partitions, cx).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the storage of one table for the rows of `wanted`: the table itself, or partitions whose rows it holds.
+    async fn rows(&self, stored: Oid, wanted: &[Oid], cx: &mut ExecContext<'_>) -> Result<()> {
+        let then = &self.source.catalog;
+        let old = TableCodec::of(then, stored)?;
+        let partitions = old.table.partitioned.as_ref().map(|_| Partitions::of(then, stored)).transpose()?;
+        let domains = self.changed_domains(&old.table)?;
+        let (mut targets, mut indexes) = (BTreeMap::new(), vec![]);
+        for table in wanted {
+            let new = TableCodec::of(self.here, self.oids.of(*table))?;
+            let first = indexes.len();
+            indexes.push(new.table.primary_key);
+            indexes.extend(new.indexes.iter().map(|index| index.oid));
+            targets.insert(*table, (first, new));
+        }
+        let mut filler = Filler::new(cx, indexes);
+        // Indexes of partitions are those of their table, whose owner has made them.
+        let owner = self.here.table(self.oids.of(stored)).or(targets.values().next().map(|it| &it.1.table));
+        let owner = cx.info.of_owner(self.here, owner.map_or(old.table.owner, |table| table.owner));
         let eval = EvalContext { call: CallContext::new(&owner, self.here), params: &[] };
         let (mut scan, mut block) = (self.source.image.scan(old.span()), KvBlock::default());
         let mut values = vec![Datum::Null; old.width()];
         while scan.next_block(&mut block).await? {
             for at in 0..block.len() {
                 old.decode(block.key(at), block.row(at), old.live_columns(), &mut values)?;
+                let table =
+                    partitions.as_ref().map_or(Ok(stored), |all| partition_of(all, &eval, &values))?;
+                let Some((first, new)) = targets.get(&table) else { continue };
                 for &column in old.live_columns() {
                     let then = std::mem::replace(&mut values[column], Datum::Null);
                     values[column] = self.value(old.column_type(column).oid, then)?;
                 }
                 domains.iter().try_for_each(|(column, rules)| rules.check(&eval, &values[*column]))?;
-                write_row(cx, &mut filler, &new, &values, &eval).await?;
+                filler.count_from(*first);
+                write_row(cx, &mut filler, new, &values, &eval).await?;
             }
             filler.write_if_full(cx).await?;
         }
         cx.info.end_behalf(&owner);
-        filler.finish(cx).await
+        filler.finish(cx).await?;
+        cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)
     }
 
     /// A value of the backup's type `ty`.

@@ -4,8 +4,9 @@
 
 use super::notice;
 use crate::catalog::store::{counters_span, decode, descriptors_span, sequence_key, sequences_span};
-use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, storage_of};
+use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::ddl::duplicate::lasting;
+use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
@@ -15,7 +16,7 @@ use crate::shared::backup_words::ts_of;
 use crate::shared::backups::{Backups, DatabaseScope, Image, Moment};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use storage::engine::Span;
 use storage::key::prefix_span;
 use txn::{KvBlock, ReadView};
@@ -28,6 +29,8 @@ pub(super) struct Source {
     pub(super) unfinished: Vec<(Oid, SqlError)>,
     /// The rows of sequences, by key.
     counts: HashMap<Vec<u8>, SequenceState>,
+    /// The partitioned tables whose storage has the rows of their partitions, and that `catalog` shows as migrated.
+    holders: HashSet<Oid>,
 }
 
 impl Source {
@@ -57,7 +60,26 @@ impl Source {
         }
         let count = |key: &[u8], value: &[u8]| Ok((key.to_vec(), SequenceState::decode(value)?));
         let counts = read(&*image, sequences_span(), count).await?.into_iter().collect();
-        Ok(Source { image, catalog, unfinished, counts })
+        Ok(Source { image, catalog, unfinished, counts, holders: HashSet::new() })
+    }
+
+    /// Gives the partitions of a table the definitions of today, if an older build has stored it.
+    pub(super) async fn migrate(&mut self, table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+        let whole = self.catalog.table(table).filter(|table| self.catalog.is_unmigrated(table)).cloned();
+        let Some(whole) = whole else { return Ok(()) };
+        // They do not come back.
+        let passing = self.catalog.children(table).filter(|it| self.catalog.is_temporary(it.schema));
+        for partition in passing.map(|it| it.oid).collect::<Vec<_>>() {
+            self.catalog.remove(partition);
+        }
+        separate(&mut self.catalog, &whole, &*self.image, cx).await?;
+        self.holders.insert(table);
+        Ok(())
+    }
+
+    /// The partitioned table in whose storage the rows of a partition lie; `None`: in its own.
+    pub(super) fn holder(&self, table: &TableDescriptor) -> Option<Oid> {
+        table.partition.as_ref().map(|partition| partition.of).filter(|whole| self.holders.contains(whole))
     }
 
     /// Where a sequence stood. What a node had reserved counts as given.

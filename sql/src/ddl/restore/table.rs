@@ -1,4 +1,5 @@
-//! RESTORE TABLE: a table with its partitions, indexes and sequences, under new OIDs and in one schema.
+//! RESTORE TABLE: a table with its partitions, indexes and sequences, under new OIDs and in one schema. One that was
+//! a partition, or inherited from others, stands alone.
 
 use super::counterpart::Counterparts;
 use super::oids::{Renumbering, mentioned};
@@ -7,25 +8,27 @@ use super::rows::{Translation, has_user_types};
 use super::source::Source;
 use super::{notice, references, texts};
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
-use crate::ddl::duplicate::{copy_rows, count_from, lasting};
+use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
 use crate::ddl::{change, index, names};
 use crate::exec::access::ExecContext;
 use crate::parse::backup::TableName;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
+use std::collections::BTreeSet;
 
 pub(super) async fn restore(
     source: &Source,
-    name: &TableName,
+    table: Oid,
     new_name: Option<&TableName>,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let then = &source.catalog;
-    let old = find(then, name, cx)?;
+    let old = then.table(table).ok_or_else(|| SqlError::internal("the table has left the backup"))?;
     let (schema, name) = target(then, old, new_name, cx)?;
-    let tables: Vec<&TableDescriptor> = std::iter::once(old).chain(then.children(old.oid)).collect();
-    let own: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
+    let tables: Vec<&TableDescriptor> =
+        if old.partitioned.is_some() { then.family(table) } else { vec![old] };
+    let own: BTreeSet<Oid> = tables.iter().map(|table| table.oid).collect();
     let parts = parts(then, old.oid, &own);
     let oids = renumbering(then, &parts, (schema, old.owner), cx).await?;
     let mut roles = Roles::new(then, cx);
@@ -51,13 +54,12 @@ pub(super) async fn restore(
     for table in &tables {
         texts::require_meaning((then, table), (&here, &index::current(cx, oids.of(table.oid))?), cx.info)?;
     }
-    if has_user_types(old) || then.indexes_of(old.oid).any(is_computed) {
-        Translation { source, here: &here, oids: &oids }.rows(old, cx).await?;
-    } else {
-        copy_rows(&*source.image, (then, old), &index::current(cx, oids.of(old.oid))?, cx).await?;
-    }
+    let may_differ = |old: &TableDescriptor| has_user_types(old) || then.indexes_of(old.oid).any(is_computed);
+    Translation { source, here: &here, oids: &oids }.fill(&tables, may_differ, cx).await?;
     for table in &tables {
-        for key in table.foreign_keys.iter().filter(|key| !own.contains(&key.referenced_table)) {
+        // A partition's part of a key comes with the key.
+        let keys = table.foreign_keys.iter().filter(|key| key.parent == Oid::NONE || table.oid == old.oid);
+        for key in keys.filter(|key| !own.contains(&key.referenced_table)) {
             references::add(then, key, oids.of(table.oid), cx).await?;
         }
     }
@@ -67,7 +69,7 @@ pub(super) async fn restore(
 }
 
 /// The table of the backup. Without a schema it is looked for in those that have the names of the search path's.
-fn find<'c>(
+pub(super) fn find<'c>(
     then: &'c CatalogSnapshot,
     name: &TableName,
     cx: &ExecContext<'_>,
@@ -83,14 +85,7 @@ fn find<'c>(
     let found = schemas.filter(|oid| !then.is_temporary(*oid)).find_map(|oid| then.relation(oid, name));
     let wrong = |what: &str| SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" {what}"));
     match found.map(|found| &**found) {
-        Some(Descriptor::Table(table)) if table.materialized.is_none() => match &table.partition {
-            None => Ok(table),
-            Some(partition) => {
-                let whole = then.get(partition.of).map_or("", |whole| whole.name());
-                Err(wrong("is a partition")
-                    .with_hint(format!("Restore \"{whole}\": its partitions come with it.")))
-            }
-        },
+        Some(Descriptor::Table(table)) if table.materialized.is_none() => Ok(table),
         Some(_) => {
             Err(wrong("is not a table").with_hint("RESTORE DATABASE brings back objects of every kind."))
         }
@@ -128,7 +123,7 @@ fn target(
 
 /// The table, then all that goes with it and with its partitions, which are `own` together. Foreign keys to other tables
 /// are left for later.
-fn parts(then: &CatalogSnapshot, table: Oid, own: &[Oid]) -> Vec<Descriptor> {
+fn parts(then: &CatalogSnapshot, table: Oid, own: &BTreeSet<Oid>) -> Vec<Descriptor> {
     let belongs = |object: &&Descriptor| match object {
         Descriptor::Table(table) => own.contains(&table.oid),
         Descriptor::Index(index) => own.contains(&index.table),
@@ -138,6 +133,7 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &[Oid]) -> Vec<Descriptor> {
     let mut parts: Vec<Descriptor> = lasting(then).into_iter().filter(belongs).cloned().collect();
     parts.sort_by_key(|part| part.oid() != table);
     for part in &mut parts {
+        stand_alone(part, table);
         let Descriptor::Table(table) = part else { continue };
         table.foreign_keys.retain(|key| own.contains(&key.referenced_table));
         // Of a dropped column only the form counts in which old rows have it.
@@ -150,6 +146,21 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &[Oid]) -> Vec<Descriptor> {
     parts
 }
 
+/// Takes from `table` and its indexes what tied them to tables above. What it had from them is its own.
+fn stand_alone(part: &mut Descriptor, table: Oid) {
+    match part {
+        Descriptor::Index(index) if index.table == table => index.parent = Oid::NONE,
+        Descriptor::Table(own) if own.oid == table => {
+            (own.partition, own.inherits) = (None, vec![]);
+            own.columns.iter_mut().for_each(|column| column.inherited = false);
+            own.checks.iter_mut().for_each(|check| check.inherited = false);
+            own.foreign_keys.iter_mut().for_each(|key| key.parent = Oid::NONE);
+            own.triggers.iter_mut().for_each(|trigger| trigger.parent = Oid::NONE);
+        }
+        _ => {}
+    }
+}
+
 /// New OIDs, in the old order, for the parts and for what is in them; those of their counterparts for all else that they
 /// name.
 async fn renumbering(
@@ -160,13 +171,11 @@ async fn renumbering(
 ) -> Result<Renumbering> {
     let mut oids = Renumbering::default();
     let mut others = Counterparts { then, here: cx.txn.catalog().snapshot(), owner, oids: &mut oids };
-    let mut fresh = vec![];
+    let (own, mut fresh): (BTreeSet<Oid>, _) = (parts.iter().map(Descriptor::oid).collect(), vec![]);
     for oid in mentioned(parts) {
         if matches!(then.get(oid).map(|found| &**found), Some(Descriptor::Schema(_))) {
             others.oids.add(oid, schema);
-        } else if parts.iter().any(|part| part.oid() == oid)
-            || (oid >= Oid::FIRST_USER && !others.is_object(oid))
-        {
+        } else if own.contains(&oid) || (oid >= Oid::FIRST_USER && !others.is_object(oid)) {
             fresh.push(oid);
         } else {
             others.find(oid)?;
@@ -192,6 +201,9 @@ fn give_names(part: &mut Descriptor, is_the_table: bool, renamed: (&str, &str), 
         Descriptor::Table(table) => {
             table.name =
                 if is_the_table { renamed.1.to_owned() } else { free_name(&table.name, renamed, is_taken) };
+            if table.statistics.is_empty() {
+                return;
+            }
             let tables = here.objects().filter_map(|object| here.table(object.oid()));
             let others: Vec<_> =
                 tables.flat_map(|table| &table.statistics).filter(|it| it.schema == schema).collect();
@@ -226,7 +238,7 @@ fn is_computed(index: &IndexDescriptor) -> bool {
 }
 
 /// Notices of what was not finished, and of what other objects had to do with the table.
-fn left_out(source: &Source, own: &[Oid]) -> Vec<SqlError> {
+fn left_out(source: &Source, own: &BTreeSet<Oid>) -> Vec<SqlError> {
     let unfinished = source.unfinished.iter().filter(|(table, _)| own.contains(table));
     let mut notices: Vec<SqlError> = unfinished.map(|(_, notice)| notice.clone()).collect();
     let mut others = vec![];
@@ -234,10 +246,16 @@ fn left_out(source: &Source, own: &[Oid]) -> Vec<SqlError> {
         let (name, query) = match object {
             Descriptor::View(view) => (&view.name, Some(&view.query)),
             Descriptor::Table(table) if !own.contains(&table.oid) => {
-                let keys = table.foreign_keys.iter().filter(|key| own.contains(&key.referenced_table));
+                let keys = table
+                    .foreign_keys
+                    .iter()
+                    .filter(|key| key.parent == Oid::NONE && own.contains(&key.referenced_table));
                 others.extend(
                     keys.map(|key| format!("foreign key \"{}\" of table \"{}\"", key.name, table.name)),
                 );
+                if table.inherits.iter().any(|parent| own.contains(parent)) {
+                    others.push(format!("table \"{}\", which inherits from it", table.name));
+                }
                 (&table.name, table.materialized.as_ref().map(|view| &view.query))
             }
             _ => continue,

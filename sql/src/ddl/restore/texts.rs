@@ -7,6 +7,7 @@ use crate::catalog::{CatalogSnapshot, Column, StoredRelation, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::oid::derived;
 use crate::{Oid, Result, SqlError, SqlState};
+use std::collections::BTreeSet;
 
 /// Fails for an expression that was bound then and is not here.
 pub(super) fn require_meaning(
@@ -41,6 +42,9 @@ fn faults(
         note("column", &column.name, texts.find_map(|text| fault(text, Some(column.ty))));
     }
     table.checks.iter().for_each(|check| note("constraint", &check.name, fault(&check.expr, None)));
+    let mut keys =
+        table.partitioned.iter().flat_map(|key| &key.columns).filter_map(|part| part.expr.as_ref());
+    note("the partition key of", &table.name, keys.find_map(|text| fault(text, None)));
     for index in catalog.indexes_of(table.oid) {
         let mut texts =
             index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
@@ -65,7 +69,7 @@ fn faults(
 /// Policies know the columns of other tables by number. Gives them the numbers of the columns of the same names here.
 pub(super) fn follow_columns(
     table: &mut TableDescriptor,
-    own: &[Oid],
+    own: &BTreeSet<Oid>,
     (then, here): (&CatalogSnapshot, &CatalogSnapshot),
     oids: &Renumbering,
 ) -> Result<()> {
