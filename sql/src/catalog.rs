@@ -6,6 +6,7 @@
 //! - `rows`: types whose values are rows; `family`: tables below others; `partitions`: their bounds as SQL; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
+//! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
@@ -19,8 +20,10 @@ pub(crate) mod feature;
 mod history;
 pub(crate) mod kept_text;
 pub(crate) mod keys;
+mod naming;
 mod overlay;
 mod partitions;
+mod references;
 mod rights;
 mod rows;
 pub(crate) mod sagas;
@@ -38,8 +41,10 @@ pub(crate) use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
 pub(crate) use kept_text::{functions_kept, kept_function};
 pub use keys::key_kind;
 pub(crate) use keys::{has_key, has_nested_key, storage_of};
+pub(crate) use naming::{LONGEST_NAME, made_up_names};
 pub use overlay::{Change, TxnCatalog};
 pub(crate) use partitions::within;
+pub use references::KeyOfTable;
 pub(crate) use rows::domain_row;
 pub(crate) use sequences::retyped as retyped_sequence;
 pub(crate) use sequences::{NEXTVAL, sequence_of};

@@ -72,6 +72,7 @@ mod trigger;
 mod truncate;
 mod typed;
 mod types;
+mod unique_key;
 mod view;
 mod volatility;
 

@@ -7,7 +7,7 @@
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `kept`: rows in memory, with indexes.
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
-//!   `depend`, `role`, `routine`, `trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
+//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `deparse`, `expression` and `query`: definitions as SQL text.
@@ -31,6 +31,7 @@ pub(crate) mod index;
 pub(crate) mod information_schema;
 mod jobs;
 mod kept;
+pub(crate) mod key_triggers;
 mod locks;
 pub(crate) mod partition;
 pub(crate) mod policy;

@@ -5,13 +5,13 @@ use super::dependency::{self, Object};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
     change, cluster, column, constraint, drop, foreign_key, hint, index, owner, partition, rename, role,
-    sequence, table, typed, view,
+    sequence, table, trigger, typed, view,
 };
-use crate::catalog::{Descriptor, TableDescriptor};
+use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::parse::access::RoleName;
-use crate::parse::definition::{AlterAction, ObjectKind, Triggers};
+use crate::parse::definition::{AlterAction, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use txn::TableMode;
@@ -121,7 +121,7 @@ async fn one(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result
             return column::drop(cx, &table, &fold(name), *if_exists, *cascade).await;
         }
         AlterAction::AddConstraint { constraint, not_valid } => {
-            return constraint::add(cx, oid, constraint, *not_valid).await;
+            return constraint::add(cx, oid, constraint, *not_valid, false).await;
         }
         AlterAction::DropConstraint { name, if_exists, cascade } => {
             return drop_constraint(cx, oid, &fold(name), *if_exists, *cascade).await;
@@ -129,12 +129,8 @@ async fn one(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result
         AlterAction::ClusterOn(index) => return cluster::choose(&table, index.as_ref(), cx).await,
         AlterAction::ValidateConstraint(name) => return validate(cx, oid, &fold(name)).await,
         AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
-            let name = fold(name);
-            let Some(key) = table.foreign_keys.iter_mut().find(|key| key.name == name) else {
-                return Err(no_foreign_key(cx, &table, &name));
-            };
-            key.deferrable = *deferrable;
-            key.initially_deferred = *initially_deferred;
+            let timing = (*deferrable, *initially_deferred);
+            return foreign_key::alter::set_deferral(cx, &table, &fold(name), timing).await;
         }
         AlterAction::RenameConstraint { name, to } => {
             return rename::constraint(oid, &fold(name), fold(to), cx).await;
@@ -161,59 +157,11 @@ async fn one(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result
         AlterAction::RowSecurity { force: false, on } => table.row_security.enabled = *on,
         AlterAction::RowSecurity { force: true, on } => table.row_security.forced = *on,
         AlterAction::Triggers { fires, which } => {
-            if matches!(which, Triggers::All) {
-                require_superuser_for_keys(cx, &table)?;
-            }
-            let name = match which {
-                Triggers::Named(name) => Some(fold(name)),
-                Triggers::All | Triggers::User => None,
-            };
-            let chosen = |t: &&mut crate::catalog::Trigger| name.as_ref().is_none_or(|name| t.name == *name);
-            let mut count = 0;
-            for trigger in table.triggers.iter_mut().filter(chosen) {
-                trigger.disabled = fires.is_none();
-                trigger.fires = fires.unwrap_or_default();
-                count += 1;
-            }
-            if let (Some(name), 0) = (&name, count) {
-                let message = format!("trigger \"{name}\" for table \"{}\" does not exist", table.name);
-                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-            }
-            if matches!(which, Triggers::All) {
-                table.foreign_keys.iter_mut().for_each(|key| key.unchecked = fires.is_none());
-                return follow_keys(cx, table, fires.is_some()).await;
-            }
+            return trigger::cloned::switch(cx, &table, which, *fires, false).await;
         }
         _ => return Err(SqlError::not_built("this form of ALTER TABLE")),
     }
     change::replace(cx, Descriptor::Table(table)).await
-}
-
-/// The checks of foreign keys are the system's: the owner of a table does not switch them.
-fn require_superuser_for_keys(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
-    let leading_here = cx.txn.catalog().snapshot().referencing(table.oid);
-    let mut keys =
-        leading_here.flat_map(|child| &child.foreign_keys).filter(|key| key.referenced_table == table.oid);
-    match table.foreign_keys.first().or_else(|| keys.next()) {
-        Some(key) if !cx.info.superuser => {
-            let message = format!("permission denied: \"{}\" is a system trigger", key.name);
-            Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// What happens to the rows of a table concerns those that refer to them, or no longer.
-async fn follow_keys(cx: &mut ExecContext<'_>, table: TableDescriptor, follow: bool) -> Result<()> {
-    let oid = table.oid;
-    change::replace(cx, Descriptor::Table(table)).await?;
-    let children: Vec<TableDescriptor> = cx.txn.catalog().snapshot().referencing(oid).cloned().collect();
-    for mut child in children {
-        let leads_here = child.foreign_keys.iter_mut().filter(|key| key.referenced_table == oid);
-        leads_here.for_each(|key| key.unfollowed = !follow);
-        change::replace(cx, Descriptor::Table(child)).await?;
-    }
-    Ok(())
 }
 
 fn set_options(kept: &mut Vec<(String, String)>, new: &[(String, String)]) {
@@ -250,6 +198,9 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
             let mut view = found.clone();
             reset_options(&mut view.options, names);
             change::replace(cx, Descriptor::View(view)).await
+        }
+        (Descriptor::Index(found), AlterAction::AttachIndex(part)) => {
+            index::partitioned::attach(cx, found, part).await
         }
         (Descriptor::Index(found), AlterAction::SetOptions(options)) => {
             options.iter().try_for_each(|(name, _)| index::check_option(found.method, name))?;
@@ -325,6 +276,7 @@ async fn drop_constraint(
     cascade: bool,
 ) -> Result<()> {
     let table = index::current(cx, oid)?;
+    foreign_key::alter::refuse_drop(cx, &table, name)?;
     let catalog = cx.txn.catalog().snapshot();
     let index = catalog.indexes_of(oid).find(|i| i.constraint != Oid::NONE && i.name == name);
     let keys = table.foreign_keys.iter().map(|k| (&k.name, k.oid));
@@ -370,14 +322,4 @@ async fn validate(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> 
     }
     change::exclude_gently(cx, &table, TableMode::Share).await?;
     change::replace(cx, Descriptor::Table(table)).await
-}
-
-fn no_foreign_key(cx: &ExecContext<'_>, table: &crate::catalog::TableDescriptor, name: &str) -> SqlError {
-    if constraint::has_constraint(cx, table, name) {
-        let message =
-            format!("constraint \"{name}\" of relation \"{}\" is not a foreign key constraint", table.name);
-        return SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
-    }
-    let message = format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name);
-    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
 }

@@ -2,8 +2,10 @@
 //!
 //! An object that cannot be without another goes silently with it (a table's indexes); one that uses
 //! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
-//! on some objects, in the order in which it has to go. `texts` looks into kept expressions, `message` tells of it.
+//! on some objects, in the order in which it has to go. `keys` looks at keys and triggers, `texts` into kept expressions,
+//! `message` tells of it.
 
+mod keys;
 mod message;
 mod texts;
 
@@ -148,6 +150,7 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
 fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> {
     let mut found = vec![];
     let mut add = |object, bond| found.push((object, bond));
+    keys::dependents(catalog, object, &mut add);
     match object {
         Object::Whole(oid) => match catalog.get(oid).map(|d| &**d) {
             Some(Descriptor::Table(table)) => {
@@ -173,11 +176,6 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                 of_type(catalog, derived::row_type(oid), &mut add);
                 let typed = tables(catalog).filter(|table| table.of_type == oid);
                 typed.for_each(|table| add(Object::Whole(table.oid), Bond::Use));
-            }
-            Some(Descriptor::Index(_)) => {
-                for (table, key) in keys_at(catalog, |key| key.referenced_index == oid) {
-                    add(Object::Constraint(table, key), Bond::Use);
-                }
             }
             Some(Descriptor::Sequence(_)) => {
                 let text = StoredText::nextval(oid);
@@ -279,15 +277,6 @@ fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &Stor
     })
 }
 
-/// Foreign keys of all tables that `test` takes: table and constraint.
-fn keys_at(catalog: &CatalogSnapshot, test: impl Fn(&crate::catalog::ForeignKey) -> bool) -> Vec<(Oid, Oid)> {
-    let of_table = |table: &TableDescriptor| {
-        let keys = table.foreign_keys.iter().filter(|key| test(key));
-        keys.map(|key| (table.oid, key.oid)).collect::<Vec<_>>()
-    };
-    tables(catalog).flat_map(of_table).collect()
-}
-
 fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
     for (view, query) in stored_queries(catalog) {
         if query.relations.iter().any(|r| r.oid == oid) {
@@ -299,11 +288,6 @@ fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
             if policy.using_relations.iter().chain(&policy.check_relations).any(|r| r.oid == oid) {
                 add(Object::Policy(table.oid, policy.oid), Bond::Use);
             }
-        }
-    }
-    for (table, key) in keys_at(catalog, |key| key.referenced_table == oid) {
-        if table != oid {
-            add(Object::Constraint(table, key), Bond::Use);
         }
     }
 }
@@ -444,10 +428,5 @@ fn of_column(catalog: &CatalogSnapshot, table: Oid, number: i16, add: &mut dyn F
         if query.relations.iter().any(|r| r.oid == table && r.used.contains(&number)) {
             add(Object::Whole(view), Bond::Use);
         }
-    }
-    for (child, key) in
-        keys_at(catalog, |k| k.referenced_table == table && k.referenced_columns.contains(&number))
-    {
-        add(Object::Constraint(child, key), Bond::Use);
     }
 }

@@ -68,6 +68,10 @@ pub(super) async fn await_users(names: &[ObjectName], cascade: bool, cx: &mut Ex
         {
             check(&found, cx)?;
             let table = index::current(cx, index.table)?;
+            if table.partitioned.is_some() {
+                let message = format!("cannot drop partitioned index \"{}\" concurrently", index.name);
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
             change::exclude_gently(cx, &table, TableMode::AccessExclusive).await?;
         }
     }
@@ -178,6 +182,7 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
             let message = format!("cannot drop schema {name} because it is required by the database system");
             Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message))
         }
+        Descriptor::Index(part) if part.parent != Oid::NONE => index::refuse_part(cx, part),
         Descriptor::Index(index) if index.constraint != Oid::NONE => {
             let table = catalog.table(index.table).map_or("", |t| &t.name);
             let name = &index.name;
@@ -358,7 +363,7 @@ async fn drop_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let table = index::current(cx, index.table)?;
     change::exclude_users(cx, &table).await?;
     if index.holds_rows() {
-        return super::constraint::drop_primary_key(cx, &found, table).await;
+        return super::unique_key::drop_primary_key(cx, &found, table).await;
     }
     let codec = super::rewrite::codec(cx, table.oid)?;
     let span = codec.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());

@@ -1,7 +1,12 @@
 //! FOREIGN KEY: finding the key that it refers to, and checking the rows that are there.
+//!
+//! `partitioned`: keys from and to partitioned tables. `alter`: later changes of a key.
+
+pub(super) mod alter;
+pub(super) mod partitioned;
 
 use super::constraint::{has_constraint, refuse_taken};
-use super::index::{column_number, current};
+use super::index::{column_number, current, is_system_column};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
 use crate::bind::Names;
@@ -10,6 +15,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
+use crate::parse::keys::unmarked;
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
@@ -26,18 +32,24 @@ pub(super) async fn add(
     oid: Oid,
     key: &ForeignKeyConstraint,
     not_valid: bool,
+    only: bool,
 ) -> Result<()> {
     if key.match_kind == Some(ConstraintReferenceMatchKind::Partial) {
         let message = "MATCH PARTIAL not yet implemented";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let mut table = current(cx, oid)?;
-    let parent = self::table(&key.foreign_table, cx)?;
+    let (set, parent_name) = unmarked(&key.foreign_table);
+    let parent = self::table(&parent_name, cx)?;
+    if table.partitioned.is_some() && (only || not_valid) {
+        return Err(on_partitioned(&table, &parent, only));
+    }
     change::exclude_users(cx, &table).await?;
     if parent.oid != table.oid {
         change::exclude_users(cx, &parent).await?;
     }
     let columns = numbers(&table, &key.columns)?;
+    let set_columns = set_columns(&table, &set, &columns)?;
     let referenced_columns = match &key.referred_columns[..] {
         [] if cx.txn.catalog().snapshot().indexes_of(parent.oid).any(|i| i.primary && !i.holds_rows()) => {
             return Err(deferrable_key("primary key", &parent));
@@ -54,21 +66,13 @@ pub(super) async fn add(
         return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
     }
     let referenced_index = unique_index(cx, &parent, &referenced_columns)?.ok_or_else(|| {
-        let name = display(&key.foreign_table);
+        let name = display(&parent_name);
         let message =
             format!("there is no unique constraint matching given keys for referenced table \"{name}\"");
         SqlError::new(SqlState::INVALID_FOREIGN_KEY, message)
     })?;
     may_reference(cx, &parent, &referenced_columns)?;
-    let name = match &key.name {
-        Some(name) => fold(name),
-        None => {
-            let names: Vec<&str> =
-                columns.iter().filter_map(|n| table.column(*n)).map(|c| c.name.as_str()).collect();
-            let taken = |name: &str| has_constraint(cx, &table, name);
-            made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, "fkey", taken)
-        }
-    };
+    let name = key.name.as_ref().map_or_else(|| generated_name(cx, &table, &columns), fold);
     refuse_taken(cx, &table, &name)?;
     refuse_other_types(cx, &name, (&table, &columns), (&parent, &referenced_columns))?;
     let deferral = deferral(key.characteristics.as_ref())?;
@@ -83,17 +87,58 @@ pub(super) async fn add(
         on_update: action(key.on_update),
         match_full: key.match_kind == Some(ConstraintReferenceMatchKind::Full),
         not_valid,
+        set_columns,
         deferrable: deferral.is_deferrable(),
         initially_deferred: deferral == Deferral::Initially,
         ..Default::default()
     };
     table.foreign_keys.push(new.clone());
     change::replace(cx, Descriptor::Table(table)).await?;
-    if parent.oid != oid {
-        // Written again so that plans which do not look for children of this kind go stale.
-        change::replace(cx, Descriptor::Table(parent)).await?;
+    let mut all = vec![(oid, new.clone())];
+    all.extend(partitioned::spread(cx, oid, &new).await?);
+    // Plans which do not look for children of this kind go stale.
+    let parent = current(cx, parent.oid)?;
+    partitioned::write_again(cx, &parent).await?;
+    if not_valid { Ok(()) } else { partitioned::validate_all(cx, all).await }
+}
+
+/// 42809 for ONLY and NOT VALID.
+fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool) -> SqlError {
+    let what = if only { "use ONLY for" } else { "add NOT VALID" };
+    let message = format!(
+        "cannot {what} foreign key on partitioned table \"{}\" referencing relation \"{}\"",
+        table.name, parent.name
+    );
+    let error = SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
+    if only { error } else { error.with_detail("This feature is not yet supported on partitioned tables.") }
+}
+
+/// The name of a key that was given none.
+fn generated_name(cx: &ExecContext<'_>, table: &TableDescriptor, columns: &[i16]) -> String {
+    let catalog = cx.txn.catalog().snapshot();
+    let names: Vec<&str> = columns.iter().filter_map(|n| table.column(*n)).map(|c| c.name.as_str()).collect();
+    let derived = catalog.derived_keys(table);
+    let taken = |name: &str| has_constraint(cx, table, name) || derived.iter().any(|key| key.name == name);
+    made_up(catalog, table.schema, &table.name, &names, "fkey", taken)
+}
+
+/// The columns that ON DELETE SET NULL or SET DEFAULT names, each once.
+fn set_columns(table: &TableDescriptor, names: &[&str], key: &[i16]) -> Result<Vec<i16>> {
+    let names: Vec<Ident> = names.iter().map(|name| Ident::with_quote('"', *name)).collect();
+    let mut set = vec![];
+    for (name, number) in names.iter().zip(numbers(table, &names)?) {
+        if !key.contains(&number) {
+            let message = format!(
+                "column \"{}\" referenced in ON DELETE SET action must be part of foreign key",
+                name.value
+            );
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+        }
+        if !set.contains(&number) {
+            set.push(number);
+        }
     }
-    if not_valid { Ok(()) } else { validate(cx, oid, new, Hold::Table).await }
+    Ok(set)
 }
 
 /// REFERENCES on the table that is referred to, or on the columns.
@@ -133,6 +178,10 @@ fn numbers(table: &TableDescriptor, names: &[Ident]) -> Result<Vec<i16>> {
         .map(|name| {
             let name = fold(name);
             column_number(table, &name).map_err(|_| {
+                if is_system_column(&name) {
+                    let message = "system columns cannot be used in foreign keys";
+                    return SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
+                }
                 let message =
                     format!("column \"{name}\" referenced in foreign key constraint does not exist");
                 SqlError::new(SqlState::UNDEFINED_COLUMN, message)
@@ -187,14 +236,17 @@ pub(super) fn refuse_other_types(
     for (a, b) in columns.iter().zip(referenced) {
         let ((a, a_type, a_base), (b, b_type, b_base)) = (column(child, *a)?, column(parent, *b)?);
         let both = |of: &[Oid]| of.contains(&a_base) && of.contains(&b_base);
-        if a_base == b_base
-            || both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME])
-            || both(&[Oid::INT2, Oid::INT4, Oid::INT8])
-        {
+        // Each may refer to those after it, as it is cast to them unasked.
+        const NUMBERS: [&[Oid]; 3] =
+            [&[Oid::INT2, Oid::INT4, Oid::INT8], &[Oid::NUMERIC], &[Oid::FLOAT4, Oid::FLOAT8]];
+        let rank = |ty: Oid| NUMBERS.iter().position(|family| family.contains(&ty));
+        let is_cast = rank(a_base).zip(rank(b_base)).is_some_and(|(a, b)| a <= b);
+        if a_base == b_base || is_cast || both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME]) {
             continue;
         }
-        const NUMBERS: [Oid; 6] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::NUMERIC, Oid::FLOAT4, Oid::FLOAT8];
-        if both(&NUMBERS) || both(&[Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::NAME]) {
+        if both(&[Oid::TEXT, Oid::VARCHAR, Oid::BPCHAR, Oid::NAME])
+            || both(&[Oid::DATE, Oid::TIMESTAMP, Oid::TIMESTAMPTZ])
+        {
             return Err(SqlError::not_built(format!(
                 "foreign key \"{name}\" between columns of these types"
             )));
@@ -211,14 +263,15 @@ pub(super) fn refuse_other_types(
 
 /// The keys over a column, on both sides, each with its table.
 pub(super) fn over(catalog: &CatalogSnapshot, table: Oid, column: i16) -> Vec<(Oid, ForeignKey)> {
-    let mut keys: Vec<(Oid, ForeignKey)> = vec![];
-    for child in catalog.table(table).into_iter().chain(catalog.referencing(table)) {
-        for key in &child.foreign_keys {
-            let refers = key.referenced_table == table && key.referenced_columns.contains(&column);
-            let is_new = keys.iter().all(|(_, known)| known.oid != key.oid);
-            if is_new && (refers || (child.oid == table && key.columns.contains(&column))) {
-                keys.push((child.oid, key.clone()));
-            }
+    let Some(table) = catalog.table(table) else { return vec![] };
+    let own = table.foreign_keys.iter().filter(|key| key.columns.contains(&column));
+    let mut keys: Vec<(Oid, ForeignKey)> = own.map(|key| (table.oid, key.clone())).collect();
+    for (child, key) in catalog.keys_over(table) {
+        let Some(target) = catalog.table(key.referenced_table) else { continue };
+        let is_new = keys.iter().all(|(_, known)| known.oid != key.oid);
+        if is_new && table.numbers_of(target, &key.referenced_columns).contains(&column) {
+            let copies = catalog.key_with_copies((child, key)).into_iter();
+            keys.extend(copies.map(|(child, key)| (child.oid, key.clone())));
         }
     }
     keys
@@ -228,6 +281,10 @@ pub(super) fn over(catalog: &CatalogSnapshot, table: Oid, column: i16) -> Vec<(O
 pub(super) async fn check_again(cx: &mut ExecContext<'_>, table: Oid, column: i16) -> Result<()> {
     for (child, key) in over(cx.txn.catalog().snapshot(), table, column) {
         let (child, parent) = (current(cx, child)?, current(cx, key.referenced_table)?);
+        if !is_uniform(cx, &parent, &key.referenced_columns) {
+            // The member that changes last looks at the rows.
+            continue;
+        }
         refuse_other_types(cx, &key.name, (&child, &key.columns), (&parent, &key.referenced_columns))?;
         if !key.not_valid {
             change::exclude_writers(cx, &child).await?;
@@ -237,18 +294,26 @@ pub(super) async fn check_again(cx: &mut ExecContext<'_>, table: Oid, column: i1
     Ok(())
 }
 
+/// Whether some columns have the same types in all partitions of a table.
+fn is_uniform(cx: &ExecContext<'_>, table: &TableDescriptor, columns: &[i16]) -> bool {
+    let agrees = |member: &&TableDescriptor| {
+        let mut columns = columns.iter().filter_map(|number| table.column(*number));
+        columns.all(|column| member.column_named(&column.name).is_some_and(|own| own.ty == column.ty))
+    };
+    table.partitioned.is_none() || cx.txn.catalog().snapshot().family(table.oid).iter().all(agrees)
+}
+
 /// Looks every existing row's key up.
 pub(super) async fn validate(cx: &mut ExecContext<'_>, oid: Oid, key: ForeignKey, hold: Hold) -> Result<()> {
+    // The rows that are there are checked now, whatever the constraint says of later ones.
+    let plan = plan_of(cx, oid, ForeignKey { deferrable: false, ..key })?;
+    check_all_references(&plan, hold, cx).await
+}
+
+fn plan_of(cx: &ExecContext<'_>, oid: Oid, key: ForeignKey) -> Result<Arc<ForeignKeyPlan>> {
     let child = rewrite::codec(cx, oid)?;
     let parent = rewrite::codec(cx, key.referenced_table)?;
     let positions = |numbers: &[i16]| numbers.iter().map(|n| *n as usize - 1).collect::<Vec<_>>();
-    let plan = ForeignKeyPlan {
-        child_columns: positions(&key.columns),
-        parent_columns: positions(&key.referenced_columns),
-        child: child.clone(),
-        parent,
-        // The rows that are there are checked now, whatever the constraint says of later ones.
-        key: ForeignKey { deferrable: false, ..key },
-    };
-    check_all_references(&Arc::new(plan), hold, cx).await
+    let (child_columns, parent_columns) = (positions(&key.columns), positions(&key.referenced_columns));
+    Ok(Arc::new(ForeignKeyPlan { key, child, child_columns, parent, parent_columns }))
 }

@@ -1,15 +1,18 @@
-//! CREATE INDEX, REINDEX, and the indexes of constraints.
+//! CREATE INDEX, and the indexes of constraints. `partitioned`: those of partitioned tables. `reindex`.
+
+pub(super) mod partitioned;
+pub(super) mod reindex;
 
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
-use super::{binding, change, online, partition, rewrite, volatility};
+use super::{binding, change, dependency, online, rewrite, volatility};
 use crate::bind::{Kept, Names, bind_stored_condition, bind_stored_expr, output_type};
 use crate::catalog::{
     AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
 };
 use crate::exec::access::ExecContext;
-use crate::ir::Expr as Bound;
-use crate::parse::definition::Reindexed;
+use crate::ir::{Expr as Bound, ExprKind};
+use crate::parse::keys::unmarked;
 use crate::pgcatalog::class_for;
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
@@ -24,27 +27,21 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         None => AccessMethod::Btree,
     };
     refuse_options(create, method)?;
-    let table = table(&create.table_name, cx)?;
+    let (marks, table_name) = unmarked(&create.table_name);
+    let (table, only) = (table(&table_name, cx)?, !marks.is_empty());
     let word = if table.materialized.is_some() { "materialized view" } else { "table" };
     change::require_owner(cx, word, &table.name, table.owner)?;
     change::refuse_waiting(cx, &table, "CREATE INDEX")?;
-    partition::refuse(&table, "an index")?;
     if create.concurrently && table.partitioned.is_some() {
         let message = format!("cannot create index on partitioned table \"{}\" concurrently", table.name);
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let columns = columns_or_expressions(cx, &table, method, &create.columns)?;
+    let index =
+        IndexDescriptor { columns, include: included(&table, &create.include)?, ..Default::default() };
     let name = match &create.name {
         Some(name) => parts(name)?.pop().unwrap_or_default(),
-        None => {
-            let names: Vec<String> = columns
-                .iter()
-                .map(|c| name_part(cx, &table, c))
-                .chain(create.include.iter().map(fold))
-                .collect();
-            let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, "idx", |_| false)
-        }
+        None => generated_name(cx, &table, &index),
     };
     if create.if_not_exists && cx.txn.catalog().snapshot().relation(table.schema, &name).is_some() {
         let message = format!("relation \"{name}\" already exists, skipping");
@@ -55,17 +52,18 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
     let index = IndexDescriptor {
         name,
         method,
-        columns,
-        include: included(&table, &create.include)?,
         unique: create.unique,
         predicate,
         nulls_not_distinct: create.nulls_distinct == Some(false),
         options: create.with.iter().map(|given| option(method, given)).collect::<Result<_>>()?,
-        ..Default::default()
+        ..index
     };
     match online::suits(cx, &table, &index, create.concurrently).await? {
         true => online::create(cx, &table, NewIndex(index), create.concurrently).await?,
-        false => drop(add(cx, table.oid, NewIndex(index)).await?),
+        false => {
+            let made = add(cx, table.oid, NewIndex(index)).await?;
+            partitioned::spread(cx, made, only).await?;
+        }
     }
     done()
 }
@@ -173,7 +171,18 @@ pub(super) fn columns(table: &TableDescriptor, columns: &[AstColumn]) -> Result<
 }
 
 fn plain_column(table: &TableDescriptor, ident: &Ident) -> Result<IndexColumn> {
+    if table.column_named(&fold(ident)).is_none() && is_system_column(&fold(ident)) {
+        return Err(over_system_column());
+    }
     Ok(IndexColumn { column: column_number(table, &fold(ident))?, ..Default::default() })
+}
+
+fn over_system_column() -> SqlError {
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "index creation on system columns is not supported")
+}
+
+pub(super) fn is_system_column(name: &str) -> bool {
+    matches!(name, "ctid" | "xmin" | "cmin" | "xmax" | "cmax" | "tableoid")
 }
 
 fn columns_or_expressions(
@@ -246,6 +255,11 @@ fn refuse_changing(
     bound: &Bound,
     what: &str,
 ) -> Result<()> {
+    let mut reads_system = false;
+    bound.walk(&mut |e| reads_system |= matches!(&e.kind, ExprKind::Column(c) if c.column < 0));
+    if reads_system {
+        return Err(over_system_column());
+    }
     if volatility::kept_may_change(cx, table, text, bound)? {
         return Err(SqlError::new(
             SqlState::INVALID_OBJECT_DEFINITION,
@@ -332,6 +346,30 @@ fn operator_class(cx: &ExecContext<'_>, name: &ObjectName, ty: Oid) -> Result<Oi
     }
 }
 
+/// The name of an index that was given none.
+pub(super) fn generated_name(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> String {
+    let included = index.include.iter().map(|number| IndexColumn { column: *number, ..Default::default() });
+    let mut names: Vec<String> = vec![];
+    for column in index.columns.iter().cloned().chain(included).filter(|_| !index.primary) {
+        let own = name_part(cx, table, &column);
+        let mut numbered = (0_u32..).map(|n| if n == 0 { own.clone() } else { format!("{own}{n}") });
+        let name = numbered.find(|name| !names.contains(name));
+        names.extend(name);
+    }
+    let suffix = match index.constraint {
+        _ if index.primary => "pkey",
+        Oid::NONE => "idx",
+        _ if index.exclusion.is_empty() => "key",
+        _ => "excl",
+    };
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, suffix, |_| false)
+}
+
 /// What a column adds to the name of its index. The text of an expression has the user's functions by OID.
 fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn) -> String {
     let name = column.plain_name(table);
@@ -358,9 +396,7 @@ pub(super) fn column_number(table: &TableDescriptor, name: &str) -> Result<i16> 
 /// excluded until this transaction ends, so that index and table agree from its commit on.
 pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): NewIndex) -> Result<Oid> {
     let mut table = current(cx, table)?;
-    if new.unique {
-        partition::require_key(&table, &new.columns, "UNIQUE")?;
-    }
+    partitioned::require_key(&table, &new)?;
     change::exclude_writers(cx, &table).await?;
     let oid = cx.node.next_oid().await?;
     let index = IndexDescriptor {
@@ -381,99 +417,12 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
     Ok(oid)
 }
 
-/// REINDEX: the entries are made again, in a place of their own.
-pub(super) async fn reindex(
-    what: Reindexed,
-    name: &ObjectName,
-    concurrently: bool,
-    cx: &mut ExecContext<'_>,
-) -> Result<()> {
-    match what {
-        Reindexed::System if concurrently => {
-            let message = "cannot reindex system catalogs concurrently";
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-        Reindexed::Database if concurrently => {
-            let message = "cannot reindex system catalogs concurrently, skipping all";
-            cx.warning(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-        _ => {}
+/// 2BP01 for an index that goes only with the partitioned one that it is a part of.
+pub(super) fn refuse_part(cx: &ExecContext<'_>, index: &IndexDescriptor) -> Result<()> {
+    match index.parent {
+        Oid::NONE => Ok(()),
+        parent => Err(dependency::required_by(index.oid, parent, cx)),
     }
-    let indexes = indexes_in(what, name, cx)?;
-    if what == Reindexed::Table && indexes.is_empty() {
-        let table = parts(name)?.pop().unwrap_or_default();
-        let message = format!("table \"{table}\" has no indexes to reindex");
-        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-    }
-    for oid in indexes {
-        let Some(mut index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
-        let mut table = current(cx, index.table)?;
-        match what {
-            Reindexed::Index => change::require_owner(cx, "index", &index.name, table.owner)?,
-            Reindexed::Table => change::require_owner(cx, "table", &table.name, table.owner)?,
-            _ => {}
-        }
-        // The rows themselves are the primary index.
-        if !index.has_entries() {
-            continue;
-        }
-        if concurrently && online::may(cx, &table, &index) {
-            online::rebuild(cx, &table, &index).await?;
-            continue;
-        }
-        change::exclude_users(cx, &table).await?;
-        let old = rewrite::codec(cx, table.oid)?.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
-        index.number = table.next_index_number;
-        table.next_index_number += 1;
-        change::replace(cx, Descriptor::Index(index)).await?;
-        change::replace(cx, Descriptor::Table(table.clone())).await?;
-        rewrite::fill_index(cx, &table, oid).await?;
-        if let Some(old) = old {
-            super::truncate::drop_storage(cx, old).await?;
-        }
-    }
-    Ok(())
-}
-
-/// What REINDEX names. Who owns a schema or the database needs to own none of the tables in it.
-fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Vec<Oid>> {
-    let catalog = cx.txn.catalog().snapshot();
-    let mut within: Vec<Oid> = match what {
-        Reindexed::Index => match super::names::find(name, cx)?.as_deref() {
-            Some(Descriptor::Index(index)) => return Ok(vec![index.oid]),
-            Some(other) => {
-                let message = format!("\"{}\" is not an index", other.name());
-                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-            }
-            None => return Err(super::names::no_relation(name, cx)),
-        },
-        Reindexed::Table => return Ok(catalog.indexes_of(table(name, cx)?.oid).map(|i| i.oid).collect()),
-        Reindexed::Schema => {
-            let schema = super::names::schema_named(&parts(name)?.join("."), cx)?;
-            if let Some(Descriptor::Schema(schema)) = catalog.get(schema).map(|found| &**found) {
-                change::require_owner(cx, "schema", &schema.name, schema.owner)?;
-            }
-            catalog
-                .relations_in(schema)
-                .filter(|found| matches!(&***found, Descriptor::Index(_)))
-                .map(|i| i.oid())
-                .collect()
-        }
-        Reindexed::Database | Reindexed::System => {
-            let name = parts(name)?.join(".");
-            let database = catalog.database(&name).filter(|database| database.oid == catalog.database);
-            let Some(database) = database else {
-                let message = "can only reindex the currently open database";
-                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-            };
-            change::require_owner(cx, "database", &name, database.owner)?;
-            // The catalogs are made from the definitions: they have no indexes.
-            let found = catalog.objects().filter(|_| what == Reindexed::Database);
-            found.filter(|found| matches!(&***found, Descriptor::Index(_))).map(|index| index.oid()).collect()
-        }
-    };
-    within.sort_unstable();
-    Ok(within)
 }
 
 /// A table as this transaction sees it now.

@@ -1,14 +1,14 @@
 //! LIKE in CREATE TABLE: the columns of another relation, and what else of it is asked for.
 
-use super::constraint::primary_key;
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
 use super::table::{Definition, owned_sequence};
+use super::unique_key::primary_key;
 use crate::catalog::{Column, Descriptor, IndexColumn, IndexDescriptor, IndexState, SequenceDescriptor};
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::privilege::Object;
-use crate::words::{Deferral, Privileges};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint, DataType, Ident, TableConstraint};
 
@@ -159,10 +159,6 @@ pub(super) async fn make_indexes(copied: &Indexes, table: Oid, cx: &mut ExecCont
         let column = |column: &IndexColumn| IndexColumn { column: here(column.column), ..column.clone() };
         let columns: Vec<IndexColumn> = index.columns.iter().map(column).collect();
         let include = index.include.iter().map(|number| here(*number)).collect();
-        if index.holds_rows() {
-            primary_key(cx, table, None, (columns, include), Deferral::Never).await?;
-            continue;
-        }
         let names: Vec<String> = columns.iter().map(|c| c.plain_name(&table)).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let is_constraint = index.constraint != Oid::NONE;
@@ -190,7 +186,10 @@ pub(super) async fn make_indexes(copied: &Indexes, table: Oid, cx: &mut ExecCont
             state,
             ..index
         };
-        index::add(cx, table.oid, NewIndex(new)).await?;
+        match new.primary {
+            true => primary_key(cx, table, NewIndex(new)).await?,
+            false => index::add(cx, table.oid, NewIndex(new)).await?,
+        };
     }
     Ok(())
 }

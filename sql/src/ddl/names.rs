@@ -1,6 +1,9 @@
 //! Names in DDL: folding, qualification, and names that PostgreSQL makes up.
 
-use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TableDescriptor, virtual_named};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, FunctionDescriptor, LONGEST_NAME, TableDescriptor, made_up_names,
+    virtual_named,
+};
 use crate::exec::access::ExecContext;
 use crate::privilege::object::require_schema;
 use crate::words::Privileges;
@@ -9,7 +12,7 @@ use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 use std::sync::Arc;
 
 /// Bytes of an identifier that count (NAMEDATALEN - 1).
-pub(super) const LONGEST: usize = 63;
+pub(super) const LONGEST: usize = LONGEST_NAME;
 
 /// An identifier as PostgreSQL reads it: folded unless quoted, cut to 63 bytes.
 pub(super) fn fold(ident: &Ident) -> String {
@@ -191,39 +194,6 @@ pub(super) fn made_up(
     suffix: &str,
     taken: impl Fn(&str) -> bool,
 ) -> String {
-    let middle = columns.join("_");
-    for n in 0.. {
-        let suffix = if n == 0 { suffix.to_owned() } else { format!("{suffix}{n}") };
-        let name = fit(table, &middle, &suffix);
-        if catalog.relation(schema, &name).is_none() && !taken(&name) {
-            return name;
-        }
-    }
-    unreachable!("some number is free")
-}
-
-/// Cuts the longer of the first two parts until the whole name fits.
-fn fit(first: &str, second: &str, suffix: &str) -> String {
-    let (mut first, mut second) = (first.to_owned(), second.to_owned());
-    let overhead = suffix.len() + 1 + usize::from(!second.is_empty());
-    while first.len() + second.len() + overhead > LONGEST {
-        let longer = if first.len() > second.len() { &mut first } else { &mut second };
-        longer.pop();
-    }
-    let parts = [&*first, &*second, suffix];
-    parts.into_iter().filter(|p| !p.is_empty()).collect::<Vec<_>>().join("_")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn made_up_names_fit_in_63_bytes() {
-        assert_eq!(fit("t", "a_b", "key"), "t_a_b_key");
-        assert_eq!(fit("t", "", "pkey"), "t_pkey");
-        let long = fit(&"x".repeat(60), &"y".repeat(20), "fkey");
-        assert_eq!(long.len(), LONGEST);
-        assert!(long.ends_with("_fkey"));
-    }
+    let is_free = |name: &String| catalog.relation(schema, name).is_none() && !taken(name);
+    made_up_names(table, columns, suffix).find(is_free).expect("some number is free")
 }

@@ -71,7 +71,8 @@ pub(super) async fn rebuild(
 ) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let name = made_up(catalog, table.schema, &old.name, &[], "ccnew", |_| false);
-    let new = IndexDescriptor { name, constraint: Oid::NONE, comment: None, ..old.clone() };
+    let new =
+        IndexDescriptor { name, constraint: Oid::NONE, parent: Oid::NONE, comment: None, ..old.clone() };
     let command = "REINDEX CONCURRENTLY".to_owned();
     begin(cx, table, NewIndex(new), JobRecord { command, replaces: old.oid, ..JobRecord::default() }).await
 }

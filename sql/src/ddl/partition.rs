@@ -1,5 +1,7 @@
 //! Partitioned tables. A partition has no storage: it is the rows of its table between its bounds.
 
+pub(super) mod keys;
+
 use super::binding::bind_text;
 use super::names::{fold, table as table_named};
 use super::{change, column, create_as, index, rewrite, table as tables};
@@ -425,18 +427,4 @@ pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Re
             None => refuse(table, "this form of ALTER TABLE"),
         },
     }
-}
-
-/// A unique key of a partitioned table has the columns that tell the partition.
-pub(super) fn require_key(table: &TableDescriptor, columns: &[IndexColumn], kind: &str) -> Result<()> {
-    let key = table.partitioned.as_ref().map_or(&[][..], |key| &key.columns);
-    let lacks = |part: &&IndexColumn| !columns.iter().any(|c| c.column == part.column);
-    let Some(missing) = key.iter().find(lacks).and_then(|part| table.column(part.column)) else {
-        return Ok(());
-    };
-    let message = "unique constraint on partitioned table must include all partitioning columns";
-    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(format!(
-        "{kind} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.",
-        table.name, missing.name
-    )))
 }

@@ -9,12 +9,13 @@ use super::{
     grant, index, large_object, policy, range, restore, routine, schema, sequence, setting, statistics,
     table, trigger, truncate, view,
 };
-use crate::exec::access::ExecContext;
+use crate::exec::access::{ExecContext, Steps};
 use crate::parse::access::AccessStatement;
 use crate::parse::definition::{AlterAction, ObjectKind};
 use crate::parse::{Body, Definition, Statement};
 use crate::{Result, SqlError};
 use sqlparser::ast::{ObjectName, Statement as Ast};
+use std::pin::Pin;
 
 /// Runs one DDL statement; its command tag.
 pub(crate) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
@@ -89,6 +90,9 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         Definition::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
         Definition::CreateTableAs(create) => return create_as::create(create, cx).await,
+        Definition::CreateSchema { schema, elements } => {
+            Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
+        }
         Definition::CreateSequence { name, temporary, if_not_exists, options } => {
             sequence::create(name, *temporary, *if_not_exists, options, cx).await?
         }
@@ -161,7 +165,7 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::LargeObject { number, change } => large_object::change(number, change, cx).await?,
 
         Definition::Reindex { what, name, concurrently } => {
-            index::reindex(*what, name, *concurrently, cx).await.map(|()| "REINDEX")?
+            index::reindex::run(*what, name, *concurrently, cx).await.map(|()| "REINDEX")?
         }
         Definition::Cluster { table, index } => {
             cluster::table(table.as_ref(), index.as_ref(), cx).await.map(|()| "CLUSTER")?
@@ -171,6 +175,27 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         }
     };
     Ok(tag.into())
+}
+
+/// CREATE SCHEMA with elements.
+async fn filled_schema(create: &Statement, elements: &[Statement], cx: &mut ExecContext<'_>) -> Result<()> {
+    // They happen together: none of them can leave work for later.
+    cx.txn.steps = Steps::One;
+    run_within(create, cx).await?;
+    let (oid, info) = schema::session_within(create, cx)?;
+    for element in elements {
+        schema::refuse_elsewhere(element, oid, cx)?;
+        run_within(element, &mut cx.with_info(&info)).await?;
+    }
+    Ok(())
+}
+
+/// `run` for a statement inside of another.
+fn run_within<'f>(
+    statement: &'f Statement,
+    cx: &'f mut ExecContext<'_>,
+) -> Pin<Box<dyn Future<Output = Result<String>> + Send + 'f>> {
+    Box::pin(run(statement, cx))
 }
 
 async fn alter_object(

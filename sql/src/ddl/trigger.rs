@@ -1,4 +1,6 @@
-//! CREATE and DROP TRIGGER.
+//! CREATE and DROP TRIGGER. `cloned`: the copies that partitions have.
+
+pub(super) mod cloned;
 
 use super::names::{self, display, fold};
 use super::respell::with_fixed_times;
@@ -14,7 +16,6 @@ use sqlparser::ast::{Expr, Ident, ObjectName};
 
 pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> Result<()> {
     let mut table = names::table(&create.table, cx)?;
-    super::partition::refuse(&table, "a trigger")?;
     let (role, catalog) = (cx.info.role, cx.txn.catalog().snapshot());
     privilege::Object::table(&table).require(catalog, role, Privileges::TRIGGER, &table.name)?;
     change::exclude_users(cx, &table).await?;
@@ -71,6 +72,8 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     if let Some(condition) = &create.condition {
         check_condition(&trigger, &table, condition, cx)?;
     }
+    cloned::refuse_new(&table, &trigger, create.or_replace)?;
+    let oid = table.oid;
     match table.triggers.iter_mut().find(|known| known.name == trigger.name) {
         Some(known) if create.or_replace && known.constraint.is_some() => {
             let message =
@@ -88,7 +91,8 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         }
         None => table.triggers.push(trigger),
     }
-    change::replace(cx, Descriptor::Table(table)).await
+    change::replace(cx, Descriptor::Table(table)).await?;
+    cloned::spread(cx, oid, &fold(&create.name), create.or_replace).await
 }
 
 /// Refuses REFERENCING where PostgreSQL does.
@@ -176,6 +180,7 @@ pub(super) async fn drop(
     let mut table = names::table(table, cx)?;
     change::require_owner(cx, "relation", &table.name, table.owner)?;
     change::exclude_users(cx, &table).await?;
+    cloned::drop_copies(cx, &table, &name).await?;
     let before = table.triggers.len();
     table.triggers.retain(|trigger| trigger.name != name);
     if table.triggers.len() == before {

@@ -62,8 +62,9 @@ fn add_referencing(tables: &mut Vec<TableDescriptor>, cascade: bool, cx: &ExecCo
     let catalog = cx.txn.catalog().snapshot();
     let mut at = 0;
     while at < tables.len() {
-        let (oid, name) = (tables[at].oid, tables[at].name.clone());
-        for child in catalog.referencing(oid) {
+        let name = tables[at].name.clone();
+        let keys = catalog.keys_over(&tables[at]).into_iter();
+        for (child, _) in keys.flat_map(|key| catalog.key_with_copies(key)) {
             if tables.iter().any(|t| t.oid == child.oid) {
                 continue;
             }

@@ -4,6 +4,7 @@
 //! - `bulk`: many new rows at once, and `references`: their foreign keys.
 //! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
 //! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
+//!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
 //! - `trigger`: fires triggers. `deferred`: checks what has waited.
 
 mod bulk;
@@ -12,6 +13,8 @@ pub(crate) mod constraint;
 mod deferred;
 pub(crate) mod exclusion;
 mod foreign_key;
+mod key_side;
+mod key_value;
 pub(crate) mod modify;
 pub(crate) mod modifying_cte;
 mod references;
@@ -22,6 +25,6 @@ pub(crate) mod trigger;
 
 pub(crate) use bulk::{BulkRows, Taken, first_taken};
 pub(crate) use deferred::check_waiting;
-pub(crate) use foreign_key::check_all_references;
+pub(crate) use foreign_key::{check_all_references, refuse_leaving};
 pub(crate) use modify::{CopiedRows, integer_of};
 pub(crate) use references::{Hold, References};

@@ -32,6 +32,14 @@ struct Constraint<'a> {
 impl Constraint<'_> {
     fn row(self, cx: &CatalogCx<'_>) -> Row {
         let key = self.foreign;
+        let parent = match self.kind {
+            'f' => key.map(|key| key.parent),
+            _ => cx
+                .catalog
+                .index(self.index)
+                .and_then(|index| Some(cx.catalog.index(index.parent)?.constraint)),
+        };
+        let parent = parent.unwrap_or(Oid::NONE);
         let action = |action: fn(&ForeignKey) -> char| letter(key.map_or(' ', action));
         let operators = match key {
             Some(key) => oids(key.columns.iter().filter_map(|n| equality(cx.catalog, self.table, *n))),
@@ -53,20 +61,21 @@ impl Constraint<'_> {
             oid(self.table.oid),
             oid(Oid::NONE),
             oid(self.index),
-            oid(Oid::NONE),
+            oid(parent),
             oid(key.map_or(Oid::NONE, |k| k.referenced_table)),
             action(|k| action_letter(k.on_update)),
             action(|k| action_letter(k.on_delete)),
             action(|k| if k.match_full { 'f' } else { 's' }),
-            flag(true),
-            Datum::Int4(0),
+            flag(parent == Oid::NONE),
+            Datum::Int4(i32::from(parent != Oid::NONE)),
             flag(self.no_inherit),
             self.columns,
             key.map_or(Datum::Null, |k| smallints(k.referenced_columns.iter().copied())),
             parents.clone(),
             parents,
             operators,
-            Datum::Null,
+            key.filter(|k| !k.set_columns.is_empty())
+                .map_or(Datum::Null, |k| smallints(k.set_columns.iter().copied())),
             if self.operators.is_empty() { Datum::Null } else { oids(self.operators.iter().copied()) },
             self.expr,
         ]
@@ -155,7 +164,8 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     for check in &table.checks {
         rows.push(of_check(cx, table, check).row(cx));
     }
-    for key in &table.foreign_keys {
+    let derived = cx.catalog.derived_keys(table);
+    for key in table.foreign_keys.iter().chain(derived.iter()) {
         let constraint = Constraint {
             oid: key.oid,
             name: &key.name,
@@ -163,7 +173,7 @@ fn of_table(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
             kind: 'f',
             validated: !key.not_valid,
             index: key.referenced_index,
-            no_inherit: true,
+            no_inherit: key.parent == Oid::NONE && table.partitioned.is_none(),
             columns: smallints(key.columns.iter().copied()),
             expr: Datum::Null,
             deferral: key.deferral(),
@@ -208,7 +218,7 @@ fn of_index<'a>(table: &'a TableDescriptor, index: &'a IndexDescriptor) -> Const
         },
         validated: true,
         index: index.oid,
-        no_inherit: true,
+        no_inherit: index.parent == Oid::NONE,
         columns: smallints(index.columns.iter().map(|c| c.column)),
         expr: Datum::Null,
         deferral: index.deferral,

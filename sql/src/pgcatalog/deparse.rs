@@ -17,6 +17,8 @@ use crate::words::Deferral;
 pub(crate) enum Constraint<'a> {
     Check(&'a TableDescriptor, &'a CheckConstraint),
     ForeignKey(&'a TableDescriptor, &'a ForeignKey),
+    /// What stands for a foreign key at a referenced partition.
+    Derived(&'a TableDescriptor, ForeignKey),
     Index(&'a TableDescriptor, &'a IndexDescriptor),
     Domain(&'a Domain, &'a CheckConstraint),
 }
@@ -27,8 +29,10 @@ pub(crate) fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
     catalog.objects().find_map(|d| match &**d {
         Descriptor::Table(t) => {
             let check = t.checks.iter().find(|c| c.oid == oid).map(|c| Constraint::Check(t, c));
-            check.or_else(|| {
-                t.foreign_keys.iter().find(|k| k.oid == oid).map(|k| Constraint::ForeignKey(t, k))
+            let key = || t.foreign_keys.iter().find(|k| k.oid == oid).map(|k| Constraint::ForeignKey(t, k));
+            check.or_else(key).or_else(|| {
+                let derived = catalog.derived_keys(t);
+                derived.iter().find(|k| k.oid == oid).map(|k| Constraint::Derived(t, k.clone()))
             })
         }
         Descriptor::Type(ty) => match &ty.definition {
@@ -77,6 +81,7 @@ pub(crate) fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style
             format!("{word} {keys}{include}{}", deferral(index.deferral))
         }
         Constraint::ForeignKey(table, key) => foreign_key(names, table, key),
+        Constraint::Derived(table, key) => foreign_key(names, table, key),
     }
 }
 
@@ -99,6 +104,9 @@ fn foreign_key(names: &Names<'_>, table: &TableDescriptor, key: &ForeignKey) -> 
         if let Some(name) = action_words(action) {
             text += &format!(" ON {word} {name}");
         }
+    }
+    if !key.set_columns.is_empty() {
+        text += &format!(" {}", columns(table, key.set_columns.iter().copied()));
     }
     text += deferral(key.deferral());
     if key.not_valid {
@@ -168,9 +176,10 @@ pub(crate) fn index(
     };
     let keys: Vec<_> = index.columns.iter().map(|c| index_column(names, table, c, style)).collect();
     let mut text = format!(
-        "CREATE {}INDEX {} ON {} USING {} ({})",
+        "CREATE {}INDEX {} ON {}{} USING {} ({})",
         if index.unique { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
+        if table.partitioned.is_some() { "ONLY " } else { "" },
         on.unwrap_or_default(),
         index.method.name(),
         keys.join(", ")

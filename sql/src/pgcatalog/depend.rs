@@ -4,17 +4,18 @@
 use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
-use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
+use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
 use super::constraint::tables;
 use super::extension::PG_EXTENSION;
+use super::key_triggers;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
 use crate::bind::keys_relied_on;
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Column, Descriptor, ExtensionDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor, functions_kept,
-    virtual_table,
+    Column, Descriptor, ExtensionDescriptor, TableDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor,
+    functions_kept, virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -90,30 +91,59 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             let sequence = c.default.as_deref().and_then(sequence_of);
             rows.extend(sequence.map(|s| row((PG_ATTRDEF, default, 0), (PG_CLASS, s, 0), 'n')));
         }
-        for index in cx.catalog.indexes_of(table.oid) {
-            let own = (PG_CLASS, index.oid, 0);
-            let constraint = (PG_CONSTRAINT, index.constraint, 0);
-            let dependent = if index.constraint == Oid::NONE { own } else { constraint };
-            if index.constraint != Oid::NONE {
-                rows.push(row(own, constraint, 'i'));
-            }
-            rows.extend(index.columns.iter().map(|c| row(dependent, column(c.column), 'a')));
-        }
+        of_keys(cx, table, &mut rows);
         for check in &table.checks {
             rows.push(row((PG_CONSTRAINT, check.oid, 0), column(0), 'a'));
-        }
-        for key in &table.foreign_keys {
-            let own = (PG_CONSTRAINT, key.oid, 0);
-            rows.extend(key.columns.iter().map(|n| row(own, column(*n), 'a')));
-            let parent = |n: i16| (PG_CLASS, key.referenced_table, n);
-            rows.extend(key.referenced_columns.iter().map(|n| row(own, parent(*n), 'n')));
-            rows.push(row(own, (PG_CLASS, key.referenced_index, 0), 'n'));
         }
     }
     for view in with_rules(cx) {
         of_view(cx, &view, &mut rows);
     }
     Ok(rows)
+}
+
+/// Of a table's indexes, keys and triggers. What a partition has from its table belongs to both.
+fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
+    let column = |number: i16| (PG_CLASS, table.oid, number);
+    let part_of = |own: Object, parent: Oid| match parent {
+        Oid::NONE => vec![],
+        _ => vec![row(own, (own.0, parent, 0), 'P'), row(own, column(0), 'S')],
+    };
+    for index in cx.catalog.indexes_of(table.oid) {
+        let own = (PG_CLASS, index.oid, 0);
+        let constraint = (PG_CONSTRAINT, index.constraint, 0);
+        let dependent = if index.constraint == Oid::NONE { own } else { constraint };
+        if index.constraint != Oid::NONE {
+            rows.push(row(own, constraint, 'i'));
+            rows.extend(part_of(
+                constraint,
+                cx.catalog.index(index.parent).map_or(Oid::NONE, |it| it.constraint),
+            ));
+        }
+        rows.extend(index.columns.iter().map(|c| row(dependent, column(c.column), 'a')));
+        rows.extend(part_of(own, index.parent));
+    }
+    let derived = cx.catalog.derived_keys(table);
+    for key in table.foreign_keys.iter().chain(derived.iter()) {
+        let own = (PG_CONSTRAINT, key.oid, 0);
+        rows.extend(key.columns.iter().map(|n| row(own, column(*n), 'a')));
+        let parent = |n: i16| (PG_CLASS, key.referenced_table, n);
+        rows.extend(key.referenced_columns.iter().map(|n| row(own, parent(*n), 'n')));
+        rows.push(row(own, (PG_CLASS, key.referenced_index, 0), 'n'));
+    }
+    rows.extend(table.foreign_keys.iter().flat_map(|key| part_of((PG_CONSTRAINT, key.oid, 0), key.parent)));
+    rows.extend(
+        derived.iter().map(|key| row((PG_CONSTRAINT, key.oid, 0), (PG_CONSTRAINT, key.parent, 0), 'i')),
+    );
+    for (trigger, _) in key_triggers::of_table(cx.catalog, table) {
+        let own = (PG_TRIGGER, trigger.oid, 0);
+        rows.extend(trigger.constraint.map(|constraint| row(own, (PG_CONSTRAINT, constraint.oid, 0), 'i')));
+    }
+    for trigger in &table.triggers {
+        let own = (PG_TRIGGER, trigger.oid, 0);
+        rows.extend([row(own, column(0), 'a'), row(own, (PG_PROC, trigger.function, 0), 'n')]);
+        rows.extend(part_of(own, trigger.parent));
+    }
 }
 
 /// The schema, and the types, collations and functions of the user that an object's definition names.

@@ -49,6 +49,7 @@ struct Class<'a> {
     has_partitions: bool,
     /// What a partition takes.
     bound: Option<String>,
+    is_index_part: bool,
     replica_identity: ReplicaIdentity,
     acl: Datum,
     options: Datum,
@@ -91,7 +92,7 @@ impl Class<'_> {
                 ReplicaIdentity::Full => 'f',
                 ReplicaIdentity::Nothing => 'n',
             }),
-            flag(self.bound.is_some()),
+            flag(self.bound.is_some() || self.is_index_part),
             oid(Oid::NONE),
             oid(Oid::NONE),
             oid(Oid::NONE),
@@ -183,6 +184,7 @@ fn plain(oid: Oid, name: &str, schema: Oid) -> Class<'_> {
         secured: (false, false),
         has_partitions: false,
         bound: None,
+        is_index_part: false,
         replica_identity: ReplicaIdentity::default(),
         acl: Datum::Null,
         options: Datum::Null,
@@ -242,7 +244,13 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             owner: catalog.table(i.table).map_or(Oid::BOOTSTRAP_ROLE, |t| t.owner),
             method: i.method.oid(),
             options: options(&i.options),
-            file: u64::from(i.oid.0),
+            file: if catalog.table(i.table).is_some_and(|t| t.partitioned.is_some()) {
+                0
+            } else {
+                u64::from(i.oid.0)
+            },
+            has_partitions: catalog.index_parts(i).next().is_some(),
+            is_index_part: i.parent != Oid::NONE,
             kind: match catalog.table(i.table) {
                 Some(TableDescriptor { partitioned: Some(_), .. }) => 'I',
                 _ => 'i',
@@ -283,9 +291,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
 
 /// Foreign keys are triggers in PostgreSQL, on both sides; psql shows none where this is false.
 pub(super) fn has_triggers(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
-    !table.triggers.is_empty()
-        || !table.foreign_keys.is_empty()
-        || catalog.referencing(table.oid).next().is_some()
+    !table.triggers.is_empty() || super::key_triggers::has_any(catalog, table)
 }
 
 fn options(options: &[(String, String)]) -> Datum {

@@ -10,6 +10,7 @@ use crate::catalog::builtin::value::{count, flag, int2vector, letter, name, name
 use crate::catalog::builtin::{Row, definition};
 use crate::catalog::{TableDescriptor, Trigger, VirtualTable};
 use crate::quote::{quote_identifier, quote_standard};
+use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
 
@@ -63,11 +64,12 @@ fn terms(names: &Names<'_>, trigger: &Trigger) -> String {
     terms
 }
 
-/// `pg_trigger`. The triggers that PostgreSQL makes for foreign keys do not exist here.
+/// `pg_trigger`.
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let Some(view) = definition::virtual_table("pg_catalog", "pg_trigger") else { return Ok(vec![]) };
     let names = cx.names();
-    let row = |table: &TableDescriptor, trigger: &Trigger| {
+    // An internal trigger comes with an index.
+    let row = |table: &TableDescriptor, trigger: &Trigger, index: Option<crate::Oid>| {
         let events = EVENTS.iter().filter(|(event, ..)| trigger.events.contains(event));
         let before = if trigger.timing == TriggerTiming::Before { BEFORE } else { 0 };
         let kind = events.map(|(.., bit)| bit).sum::<i16>() + before + if trigger.each_row { ROW } else { 0 };
@@ -81,14 +83,14 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             &[
                 ("oid", oid(trigger.oid)),
                 ("tgrelid", oid(table.oid)),
-                ("tgparentid", oid(crate::Oid::NONE)),
+                ("tgparentid", oid(trigger.parent)),
                 ("tgname", name(&trigger.name)),
                 ("tgfoid", oid(trigger.function)),
                 ("tgtype", Datum::Int2(kind)),
                 ("tgenabled", letter(enabled(trigger))),
-                ("tgisinternal", flag(false)),
+                ("tgisinternal", flag(index.is_some())),
                 ("tgconstrrelid", oid(constraint.and_then(|c| c.referenced).unwrap_or(none))),
-                ("tgconstrindid", oid(crate::Oid::NONE)),
+                ("tgconstrindid", oid(index.unwrap_or(none))),
                 ("tgconstraint", oid(constraint.map_or(none, |c| c.oid))),
                 ("tgdeferrable", flag(constraint.is_some_and(|c| c.deferral.is_deferrable()))),
                 ("tginitdeferred", flag(constraint.is_some_and(|c| c.deferral == Deferral::Initially))),
@@ -101,16 +103,20 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             ],
         )
     };
-    Ok(tables(cx)
-        .into_iter()
-        .flat_map(|t| t.triggers.iter().map(move |g| (t, g)))
-        .map(|(t, g)| row(t, g))
-        .collect())
+    let mut rows = vec![];
+    for table in tables(cx) {
+        let internal = super::key_triggers::of_table(cx.catalog, table);
+        rows.extend(internal.iter().map(|(trigger, index)| row(table, trigger, Some(*index))));
+        rows.extend(table.triggers.iter().map(|trigger| row(table, trigger, None)));
+    }
+    Ok(rows)
 }
 
 /// `EXECUTE FUNCTION f('a')`.
 fn action(names: &Names<'_>, trigger: &Trigger) -> String {
     let function = names.catalog.function(trigger.function).map(|f| function_shown(names, f));
+    let function =
+        function.or_else(|| Registry::get().proc(trigger.function).map(|row| quote_identifier(row.name)));
     let args: Vec<String> = trigger.args.iter().map(|arg| quote_standard(arg)).collect();
     format!("EXECUTE FUNCTION {}({})", function.unwrap_or_default(), args.join(", "))
 }

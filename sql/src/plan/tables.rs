@@ -77,7 +77,8 @@ impl Locks {
         for link in plan.references.iter().filter(|link| brings || sets(&link.key.columns)) {
             self.add(&link.parent.table, TableMode::RowShare);
         }
-        for link in plan.referenced_by.iter().filter(|link| takes || sets(&link.key.referenced_columns)) {
+        let sets_at = |columns: &[usize]| columns.iter().any(|at| sets(&[*at as i16 + 1]));
+        for link in plan.referenced_by.iter().filter(|link| takes || sets_at(&link.parent_columns)) {
             self.add(&link.child.table, TableMode::RowShare);
         }
     }

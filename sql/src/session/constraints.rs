@@ -9,6 +9,7 @@ use crate::exec::write::check_waiting;
 use crate::info::SessionInfo;
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
+use rustc_hash::FxHashMap;
 
 impl Session {
     pub(super) async fn set_constraints(
@@ -64,7 +65,32 @@ fn deferrable(catalog: &CatalogSnapshot, info: &SessionInfo, names: &[Vec<String
         }
         found.extend(keys.iter().map(|(oid, _)| *oid));
     }
-    Ok(found)
+    Ok(with_copies(catalog, found))
+}
+
+/// Constraints, and what stands for them in partitions.
+fn with_copies(catalog: &CatalogSnapshot, mut all: Vec<Oid>) -> Vec<Oid> {
+    let mut copies: FxHashMap<Oid, Vec<Oid>> = FxHashMap::default();
+    for table in catalog.objects().filter_map(|object| catalog.table(object.oid())) {
+        let Some(above) = catalog.partitioned_above(table).next() else { continue };
+        let keys = table.foreign_keys.iter().map(|key| (key.parent, key.oid));
+        let indexes = catalog.indexes_of(table.oid);
+        let indexes =
+            indexes.filter_map(|part| Some((catalog.index(part.parent)?.constraint, part.constraint)));
+        let triggers = table.triggers.iter().filter_map(|copy| {
+            let original = above.triggers.iter().find(|trigger| trigger.oid == copy.parent)?;
+            Some((original.constraint.as_ref()?.oid, copy.constraint.as_ref()?.oid))
+        });
+        keys.chain(indexes).chain(triggers).for_each(|(of, copy)| copies.entry(of).or_default().push(copy));
+    }
+    let mut at = 0;
+    while let Some(constraint) = all.get(at).copied() {
+        all.extend(copies.remove(&constraint).unwrap_or_default());
+        at += 1;
+    }
+    all.sort_unstable();
+    all.dedup();
+    all
 }
 
 /// Constraints of that name, other than checks, of the tables in a schema.

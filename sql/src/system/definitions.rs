@@ -227,6 +227,10 @@ fn trigger(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         _ => None,
     });
     let shown = found.map(|(table, t)| trigger::definition(&cx.names(), table, t, style(args, 1)));
+    let shown = shown.or_else(|| {
+        let (table, internal) = crate::pgcatalog::key_triggers::find(cx.catalog, wanted)?;
+        Some(trigger::definition(&cx.names(), table, &internal, style(args, 1)))
+    });
     Ok(shown.map_or(Datum::Null, Datum::text))
 }
 

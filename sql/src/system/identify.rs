@@ -113,7 +113,7 @@ fn part(names: &Names<'_>, class: Oid, object: Oid) -> Option<Identified> {
     let (holder, of_class) =
         if names.catalog.domain(of).is_some() { ("domain", PG_TYPE) } else { ("table", PG_CLASS) };
     let (name, Identified { schema, identity: of, .. }) =
-        (quote_identifier(name), whole(names, of_class, of, 0)?);
+        (quote_identifier(&name), whole(names, of_class, of, 0)?);
     let (kind, schema, identity) = match class {
         PG_CONSTRAINT => (format!("{holder} {what}"), schema, format!("{name} on {of}")),
         PG_ATTRDEF => (what.to_owned(), None, format!("for {of}.{name}")),

@@ -14,6 +14,7 @@ use crate::pgcatalog::comment::{
 use crate::pgcatalog::depend::{PG_ATTRDEF, PG_REWRITE};
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
+use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::views::{DELETE, UPDATE};
 use crate::pgcatalog::{bound_view, updatable};
@@ -62,7 +63,23 @@ pub(super) fn part_of(
     catalog: &CatalogSnapshot,
     class: Oid,
     object: Oid,
-) -> Option<(&'static str, &str, Oid)> {
+) -> Option<(&'static str, String, Oid)> {
+    let stored =
+        stored_part_of(catalog, class, object).map(|(what, name, whole)| (what, name.to_owned(), whole));
+    stored.or_else(|| match class {
+        PG_TRIGGER => key_triggers::find(catalog, object).map(|(table, it)| ("trigger", it.name, table.oid)),
+        PG_CONSTRAINT => catalog.objects().find_map(|whole| {
+            let derived = catalog.derived_keys(catalog.table(whole.oid())?);
+            derived
+                .iter()
+                .find(|key| key.oid == object)
+                .map(|key| ("constraint", key.name.clone(), whole.oid()))
+        }),
+        _ => None,
+    })
+}
+
+fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<(&'static str, &str, Oid)> {
     catalog.objects().find_map(|descriptor| {
         let whole = descriptor.oid();
         let (what, name) = match (class, &**descriptor) {
@@ -127,7 +144,7 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             Some(format!("default value for column {name} of {}", relation(names, table)?))
         }
         PG_TRIGGER | PG_POLICY | PG_CONSTRAINT | PG_REWRITE => match part_of(catalog, class, object)? {
-            (what, name, domain) if catalog.domain(domain).is_some() => named(what, name),
+            (what, name, domain) if catalog.domain(domain).is_some() => named(what, &name),
             (what, name, whole) => Some(format!("{what} {name} on {}", relation(names, whole)?)),
         },
         _ => {

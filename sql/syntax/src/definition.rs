@@ -7,6 +7,7 @@
 //! - `function`: functions, DO; `trigger`; `options`: what else functions are.
 //! - `parameters`: aggregates, collations, range types. `cast`.
 //! - `policy`: policies and statistics of tables. `saga`: sagas.
+//! - `schema`: a schema with its first objects.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all readers share.
 
 mod alter;
@@ -17,6 +18,7 @@ mod options;
 mod parameters;
 mod policy;
 pub(super) mod saga;
+mod schema;
 mod trigger;
 
 use super::Statement;
@@ -51,6 +53,11 @@ pub enum Definition {
     Restore(super::backup::Restore),
     CreateView(CreateView),
     CreateTableAs(CreateTableAs),
+    /// A schema, and the statements that fill it in the order in which they run.
+    CreateSchema {
+        schema: Box<Statement>,
+        elements: Vec<Statement>,
+    },
     CreateSequence {
         name: ObjectName,
         temporary: bool,
@@ -412,6 +419,8 @@ pub enum AlterAction {
     OfType(Option<ObjectName>),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
+    /// ATTACH PARTITION of an index.
+    AttachIndex(ObjectName),
     /// DISABLE and ENABLE TRIGGER.
     Triggers {
         /// `None`: they do not run.

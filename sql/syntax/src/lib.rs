@@ -5,7 +5,7 @@
 //! - `rewrite`: clauses that the crate does not read, in a form that it does; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML.
-//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE.
+//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: ON ONLY, and the columns of SET NULL.
 //! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
@@ -31,6 +31,7 @@ mod explain;
 pub mod fingerprint;
 mod form;
 mod identity;
+pub mod keys;
 pub mod keywords;
 pub mod lexer;
 mod locking;

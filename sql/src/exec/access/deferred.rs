@@ -39,7 +39,7 @@ pub struct ConstraintState {
     /// SET CONSTRAINTS ALL.
     all: Option<Timing>,
     /// Constraints named since, by OID.
-    named: Vec<(Oid, Timing)>,
+    named: BTreeMap<Oid, Timing>,
     pub(crate) waiting: WaitingKeys,
     pub(crate) triggers: WaitingTriggers,
     /// Deferred foreign keys whose rows were found: PostgreSQL looks for them when the transaction ends, and keeps the
@@ -70,15 +70,13 @@ impl ConstraintState {
             Deferral::OnRequest => Timing::Immediate,
             Deferral::Initially => Timing::Deferred,
         };
-        let named = self.named.iter().find(|(oid, _)| *oid == constraint).map(|(_, timing)| *timing);
-        named.or(self.all).unwrap_or(initially)
+        self.named.get(&constraint).copied().or(self.all).unwrap_or(initially)
     }
 
     /// SET CONSTRAINTS ALL, or for some constraints.
     pub(crate) fn set(&mut self, constraints: Option<&[Oid]>, timing: Timing) {
         match constraints {
             Some(constraints) => {
-                self.named.retain(|(oid, _)| !constraints.contains(oid));
                 self.named.extend(constraints.iter().map(|oid| (*oid, timing)));
             }
             None => {

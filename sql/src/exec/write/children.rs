@@ -3,10 +3,12 @@
 //! Who writes a new one locks the row that it refers to, so the holder of that row's lock, who is about to take the key
 //! away, needs no other. Where an index tells of new rows, the commit looks there once more: locks live in memory.
 
+use super::key_side::{Leaf, Side, enter, referencing_leaves};
+use super::key_value::as_key;
 use crate::catalog::{CatalogSnapshot, IndexState};
 use crate::exec::access::ExecContext;
 use crate::exec::access::lock::{Taken, policy, take};
-use crate::exec::access::read::{Cursor, as_type};
+use crate::exec::access::read::Cursor;
 use crate::exec::row::select::passes;
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
@@ -27,10 +29,25 @@ pub(super) async fn has_children(
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
-    let (child, key) = (&reference.child, key.iter().copied().cloned().collect::<Vec<_>>());
+    if reference.child.table.partitioned.is_none() {
+        return has_children_in(reference.referencing(), key, cx).await;
+    }
+    for table in referencing_leaves(reference, key, cx).await? {
+        let leaf = Leaf::new(cx.txn.catalog().snapshot(), reference.referencing(), table)?;
+        enter(&leaf.codec.table, cx).await?;
+        if Box::pin(has_children_in(leaf.side(), key, cx)).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The same of one table that stores rows.
+async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+    let (child, key) = (side.codec, key.iter().copied().cloned().collect::<Vec<_>>());
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
-    let Some(read) = referring(reference, &key, &catalog)? else { return Ok(false) };
-    let view = keep_out_new(reference, &key, cx)?;
+    let Some(read) = referring(side, &key, &catalog)? else { return Ok(false) };
+    let view = keep_out_new(side, &key, cx)?;
     let seen_at = view.ts();
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     let mut values = vec![Datum::Null; child.width()];
@@ -62,12 +79,8 @@ pub(super) async fn has_children(
 }
 
 /// No row comes to refer to the key between the view that this answers and the commit.
-pub(super) fn keep_out_new(
-    reference: &ForeignKeyPlan,
-    key: &[Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<ReadView> {
-    let span = child_span(reference, &key.iter().collect::<Vec<_>>())?;
+pub(super) fn keep_out_new(side: Side<'_>, key: &[Datum], cx: &mut ExecContext<'_>) -> Result<ReadView> {
+    let span = child_span(side, &key.iter().collect::<Vec<_>>())?;
     let txn = cx.txn.open(cx.node);
     let view = txn.fresh_view();
     if let Some(span) = span {
@@ -77,9 +90,8 @@ pub(super) fn keep_out_new(
 }
 
 /// The span of an index (or the primary key) of the child that begins with the foreign key's columns.
-fn child_span(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Span>> {
-    let child = &reference.child;
-    let wanted = &reference.child_columns;
+fn child_span(side: Side<'_>, key: &[&Datum]) -> Result<Option<Span>> {
+    let Side { codec: child, columns: wanted } = side;
     let fill = |mut out: KeyWriter, parts: Vec<(usize, ColumnOrder)>| -> Result<Option<Span>> {
         if parts.len() < wanted.len() || !parts[..wanted.len()].iter().all(|(c, _)| wanted.contains(c)) {
             return Ok(None);
@@ -87,8 +99,8 @@ fn child_span(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Span>
         for (column, order) in &parts[..wanted.len()] {
             let at = wanted.iter().position(|c| c == column).expect("checked above");
             let ty = child.column_type(*column).oid;
-            let value = as_type(key[at].clone(), ty)
-                .ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
+            let value =
+                as_key(key[at], ty).ok_or_else(|| SqlError::internal("a key that its column cannot hold"))?;
             push_key(&mut out, &value, ty, *order)?;
         }
         let lo = out.finish();
@@ -113,15 +125,15 @@ fn child_span(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Span>
 
 /// How to reach the rows that refer to a key; `None`: no row can, its type does not hold the value.
 pub(super) fn referring(
-    reference: &ForeignKeyPlan,
+    side: Side<'_>,
     key: &[Datum],
     catalog: &CatalogSnapshot,
 ) -> Result<Option<TableRead>> {
-    let child = &reference.child;
+    let child = side.codec;
     let mut conjuncts = vec![];
-    for (column, value) in reference.child_columns.iter().zip(key) {
+    for (column, value) in side.columns.iter().zip(key) {
         let ty = child.column_type(*column);
-        let Some(value) = as_type(value.clone(), ty.oid) else { return Ok(None) };
+        let Some(value) = as_key(value, ty.oid) else { return Ok(None) };
         conjuncts.push(equals(*column, ty, value, catalog)?);
     }
     let filter = Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL));

@@ -5,22 +5,25 @@
 //! changed all its rows, or, for a deferred constraint, when the transaction ends.
 
 use super::children::has_children;
+use super::key_side::{Leaf, Side, enter, referenced_leaf};
+use super::key_value::as_key;
 use super::{Hold, References};
-use crate::catalog::schema_name;
+use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::access::deferred::keys::{Cause, Missing};
-use crate::exec::access::read::{as_type, table_cursor};
+use crate::exec::access::read::{lookup, table_cursor};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::plan::{ForeignKeyPlan, ModifyPlan};
 use crate::privilege::tell::may_know;
 use crate::table::{IndexSource, TableCodec, push_key};
 use crate::types::{self, Datum};
-use crate::{Result, SqlError, SqlState, txn_error};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use rustc_hash::FxHashSet;
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::ColumnOrder;
-use txn::{Key, LatestSource, LockMode, WaitPolicy};
+use txn::{Key, LatestSource, LockMode, ReadView, WaitPolicy};
 
 /// A new or changed row of a referencing table: the keys whose rows are not there.
 pub(super) async fn check_references(
@@ -96,14 +99,52 @@ pub(super) async fn parent_exists(
 }
 
 /// The key of the referenced row, by the primary key or through a unique index.
-pub(crate) async fn parent_row_key(
+async fn parent_row_key(
     reference: &ForeignKeyPlan,
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<Key>> {
-    let Some(found_by) = parent_lookup_key(reference, key)?.map(Key::from) else { return Ok(None) };
-    let parent = &reference.parent;
-    if reference.key.referenced_index == parent.table.primary_key {
+    if !reference.is_routed() {
+        return row_key_in(reference.referenced(), reference.key.referenced_index, key, cx).await;
+    }
+    let Some((leaf, index)) = routed(cx.txn.catalog().snapshot(), reference, key)? else { return Ok(None) };
+    Box::pin(enter(&leaf.codec.table, cx)).await?;
+    Box::pin(row_key_in(leaf.side(), index, key, cx)).await
+}
+
+/// The partition that the referenced row would be in, and its part of the unique index.
+fn routed(
+    catalog: &CatalogSnapshot,
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+) -> Result<Option<(Leaf, Oid)>> {
+    let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(None) };
+    let index = catalog.index_within(reference.key.referenced_index, leaf.codec.table.oid);
+    let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?.oid;
+    Ok(Some((leaf, index)))
+}
+
+/// Whether a view shows the referenced row in a partition. Nothing is locked.
+pub(super) async fn is_in_partition(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    catalog: &CatalogSnapshot,
+    view: &ReadView,
+) -> Result<bool> {
+    let Some((leaf, index)) = routed(catalog, reference, key)? else { return Ok(false) };
+    let Some(found_by) = lookup_key(leaf.side(), index, key)? else { return Ok(false) };
+    Ok(lookup(view, &found_by.into()).await?.is_some())
+}
+
+async fn row_key_in(
+    side: Side<'_>,
+    index: Oid,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Key>> {
+    let Some(found_by) = lookup_key(side, index, key)?.map(Key::from) else { return Ok(None) };
+    let parent = side.codec;
+    if index == parent.table.primary_key {
         return Ok(Some(found_by));
     }
     let txn = cx.txn.open(cx.node);
@@ -117,24 +158,24 @@ pub(crate) async fn parent_row_key(
 /// The key that tells whether the referenced row is there: its own, or that of its entry in the unique
 /// index, whose value leads to the row. `None`: no row can be there, the referenced column's type does
 /// not hold the value.
-pub(crate) fn parent_lookup_key(reference: &ForeignKeyPlan, key: &[&Datum]) -> Result<Option<Vec<u8>>> {
-    let parent = &reference.parent;
-    let typed = reference.parent_columns.iter().zip(key);
+pub(super) fn lookup_key(side: Side<'_>, index: Oid, key: &[&Datum]) -> Result<Option<Vec<u8>>> {
+    let parent = side.codec;
+    let typed = side.columns.iter().zip(key);
     let typed: Option<Vec<Datum>> =
-        typed.map(|(c, value)| as_type((*value).clone(), parent.column_type(*c).oid)).collect();
+        typed.map(|(c, value)| as_key(value, parent.column_type(*c).oid)).collect();
     let Some(key) = typed else { return Ok(None) };
     let value_of = |column: usize| {
-        let at = reference.parent_columns.iter().position(|c| *c == column);
+        let at = side.columns.iter().position(|c| *c == column);
         at.map(|i| &key[i]).ok_or_else(|| SqlError::internal("foreign key without key column"))
     };
-    if reference.key.referenced_index == parent.table.primary_key {
+    if index == parent.table.primary_key {
         let mut out = parent.search_key();
         for column in parent.key_columns() {
             push_key(&mut out, value_of(column)?, parent.column_type(column).oid, ColumnOrder::KEY)?;
         }
         return Ok(Some(out.finish()));
     }
-    let index = parent.indexes.iter().find(|i| i.oid == reference.key.referenced_index);
+    let index = parent.indexes.iter().find(|i| i.oid == index);
     let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?;
     let mut out = index.search_key();
     for part in &index.parts {
@@ -164,7 +205,7 @@ pub(crate) fn missing_parent(reference: &ForeignKeyPlan, eval: &EvalContext<'_>,
             parent.table.name
         )
     };
-    fk_error(message, detail, child, reference, eval)
+    fk_error(message, detail, child, reference.key.name.clone(), eval)
 }
 
 /// 23503 for a key that rows still refer to; `key` holds its values in the constraint's order.
@@ -174,9 +215,10 @@ pub(super) fn still_referenced(
     key: &[&Datum],
 ) -> SqlError {
     let (child, parent) = (&reference.child, &reference.parent);
+    let name = eval.call.catalog.name_of_key_at((&child.table, &reference.key), &parent.table);
     let message = format!(
-        "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
-        parent.table.name, reference.key.name, child.table.name
+        "update or delete on table \"{}\" violates foreign key constraint \"{name}\" on table \"{}\"",
+        parent.table.name, child.table.name
     );
     let key = match may_know_key(parent, &reference.parent_columns, eval) {
         true => {
@@ -186,20 +228,20 @@ pub(super) fn still_referenced(
         false => "Key".to_owned(),
     };
     let detail = format!("{key} is still referenced from table \"{}\".", child.table.name);
-    fk_error(message, detail, child, reference, eval)
+    fk_error(message, detail, child, name, eval)
 }
 
 fn fk_error(
     message: String,
     detail: String,
     child: &TableCodec,
-    reference: &ForeignKeyPlan,
+    constraint: String,
     eval: &EvalContext<'_>,
 ) -> SqlError {
     SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
         .with_detail(detail)
         .with_table(schema_name(eval.call.catalog, child.table.schema), child.table.name.clone())
-        .with_constraint(reference.key.name.clone())
+        .with_constraint(constraint)
 }
 
 /// Whether who runs the statement may read the columns of a key.
@@ -218,10 +260,77 @@ fn texts(codec: &TableCodec, columns: &[usize], key: &[&Datum], eval: &EvalConte
 }
 
 /// Where the keys stand that a foreign key may refer to.
-fn referenced_span(reference: &ForeignKeyPlan) -> Span {
-    let parent = &reference.parent;
-    let index = parent.indexes.iter().find(|index| index.oid == reference.key.referenced_index);
-    index.map_or_else(|| parent.span(), |index| index.span())
+fn referenced_spans(reference: &ForeignKeyPlan, catalog: &CatalogSnapshot) -> Result<Vec<Span>> {
+    let span = |table: Oid| {
+        let (codec, index) =
+            (TableCodec::of(catalog, table)?, catalog.index_within(reference.key.referenced_index, table));
+        let index = codec.indexes.iter().find(|own| index.is_some_and(|index| index.oid == own.oid));
+        Ok(index.map_or_else(|| codec.span(), |index| index.span()))
+    };
+    leaves_of(catalog, &reference.parent).into_iter().map(span).collect()
+}
+
+/// The tables that store the rows of one that a key names.
+fn leaves_of(catalog: &CatalogSnapshot, codec: &TableCodec) -> Vec<Oid> {
+    if codec.table.partitioned.is_none() {
+        return vec![codec.table.oid];
+    }
+    let family = catalog.family(codec.table.oid).into_iter();
+    family.filter(|member| member.partitioned.is_none()).map(|leaf| leaf.oid).collect()
+}
+
+/// 23503 when a row refers to one in a partition that is to leave the referenced table. The referencing table has no
+/// writer.
+pub(crate) async fn refuse_leaving(
+    reference: &ForeignKeyPlan,
+    partition: Oid,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let leaving = Leaf::new(&catalog, reference.referenced(), partition)?;
+    let within: FxHashSet<Oid> = leaves_of(&catalog, &leaving.codec).into_iter().collect();
+    let view = cx.txn.open(cx.node).fresh_view().pinned();
+    for table in leaves_of(&catalog, &reference.child) {
+        let leaf = Leaf::new(&catalog, reference.referencing(), table)?;
+        let Side { codec, columns } = leaf.side();
+        let mut rows = table_cursor(view.clone(), codec.span());
+        let mut values = vec![Datum::Null; codec.width()];
+        while rows.refill(codec).await? {
+            cx.cancel.check()?;
+            while let Some((key, row)) = rows.next_in_block() {
+                codec.decode(key, row, columns, &mut values)?;
+                let key: Vec<&Datum> = columns.iter().map(|at| &values[*at]).collect();
+                if !key.iter().any(|value| value.is_null())
+                    && referenced_leaf(&catalog, reference, &key)?
+                        .is_some_and(|it| within.contains(&it.codec.table.oid))
+                    && is_in_partition(reference, &key, &catalog, &view).await?
+                {
+                    return Err(cannot_leave(reference, leaving.side(), &key, cx));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn cannot_leave(
+    reference: &ForeignKeyPlan,
+    leaving: Side<'_>,
+    key: &[&Datum],
+    cx: &ExecContext<'_>,
+) -> SqlError {
+    let (eval, child) = (EvalContext { call: cx.call(), params: &[] }, &reference.child);
+    let partition = &leaving.codec.table;
+    let name = eval.call.catalog.name_of_key_at((&child.table, &reference.key), partition);
+    let message =
+        format!("removing partition \"{}\" violates foreign key constraint \"{name}\"", partition.name);
+    let detail = format!(
+        "Key {}={} is still referenced from table \"{}\".",
+        names(leaving.codec, leaving.columns),
+        texts(child, &reference.child_columns, key, &eval),
+        child.table.name
+    );
+    fk_error(message, detail, child, name, &eval)
 }
 
 /// Looks up the key of every row of the referencing table. With `Hold::Table`, which is for who has locked the referenced
@@ -233,10 +342,11 @@ pub(crate) async fn check_all_references(
 ) -> Result<()> {
     let only = std::slice::from_ref(reference);
     let child = &reference.child;
-    let txn = cx.txn.open(cx.node);
-    let view = txn.fresh_view().pinned();
+    let view = cx.txn.open(cx.node).fresh_view().pinned();
     if hold == Hold::Table {
-        txn.require_span(referenced_span(reference), view.ts());
+        for span in referenced_spans(reference, cx.txn.catalog().snapshot())? {
+            cx.txn.open(cx.node).require_span(span, view.ts());
+        }
     }
     let mut references = References::new(&cx.node.db, only, hold);
     if hold == Hold::Kept {

@@ -4,7 +4,7 @@
 //! and the first row that has one is named; what a deferred constraint misses waits for the transaction's
 //! end. The referenced rows are locked as an INSERT locks them, unless something else keeps them (`Hold`).
 
-use super::foreign_key::{missing_parent, parent_exists, parent_lookup_key};
+use super::foreign_key::{is_in_partition, lookup_key, missing_parent, parent_exists};
 use crate::exec::access::deferred::packed::{push_values, read_values};
 use crate::exec::access::{AscendingSearch, ExecContext, Timing};
 use crate::expr::EvalContext;
@@ -19,7 +19,7 @@ use txn::{Key, LockMode, ReadView, Run, RunWrite, TxnDb, WaitPolicy};
 /// Keys between two looks at the cancel token.
 const BREATH: usize = 4096;
 
-/// Keys by which rows may be found.
+/// Keys by which rows may be found; where these are in partitions, the values themselves.
 const FINDABLE: usize = 0;
 /// Keys that the referenced columns' types do not hold: no row has them.
 const UNFINDABLE: usize = 1;
@@ -104,7 +104,11 @@ impl References {
             if !own.known.insert(KeyValues::from_slice(&self.scratch)) {
                 continue;
             }
-            let (kind, found_by) = match parent_lookup_key(reference, &key)? {
+            let found_by = match reference.is_routed() {
+                true => Some(self.scratch.clone()),
+                false => lookup_key(reference.referenced(), reference.key.referenced_index, &key)?,
+            };
+            let (kind, found_by) = match found_by {
                 Some(found_by) => (FINDABLE, found_by),
                 None => (UNFINDABLE, self.scratch.clone()),
             };
@@ -220,7 +224,7 @@ impl Referenced {
         let by_primary_key = reference.key.referenced_index == parent.table.primary_key;
         let Some(last) = self.keys.index(FINDABLE).next_back() else { return Ok(()) };
         let view = seen.cloned().unwrap_or_else(|| cx.txn.open(cx.node).fresh_view());
-        let mut rows = AscendingSearch::new(view, [last.key, &[0]].concat());
+        let mut rows = AscendingSearch::new(view.clone(), [last.key, &[0]].concat());
         let (mut missing, mut before) = (self.unfindable(), None);
         for (n, write) in self.keys.index(FINDABLE).enumerate() {
             // The first one of equal keys has the first line.
@@ -229,6 +233,12 @@ impl Referenced {
             }
             if n % BREATH == 0 {
                 cx.cancel.check()?;
+            }
+            if reference.is_routed() {
+                if !Box::pin(is_routed_there(reference, write.row, hold, &view, cx)).await? {
+                    missing.push(FINDABLE, write);
+                }
+                continue;
             }
             let there = match rows.find(write.key).await? {
                 None => false,
@@ -250,6 +260,21 @@ impl Referenced {
     }
 }
 
+async fn is_routed_there(
+    reference: &ForeignKeyPlan,
+    values: &[u8],
+    hold: Hold,
+    view: &ReadView,
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
+    let (values, catalog) = (read_values(values)?, cx.txn.catalog().shared().clone());
+    let key: Vec<&Datum> = values.iter().collect();
+    match hold {
+        Hold::Each => parent_exists(reference, &key, cx).await,
+        Hold::Table | Hold::Kept => is_in_partition(reference, &key, &catalog, view).await,
+    }
+}
+
 /// Locks a referenced row that was there a moment ago; whether it still is.
 async fn stays(
     reference: &ForeignKeyPlan,
@@ -268,7 +293,9 @@ async fn stays(
 }
 
 fn refers_to_itself(reference: &ForeignKeyPlan) -> bool {
-    reference.parent.table.oid == reference.child.table.oid
+    let (parent, child) = (&reference.parent.table, &reference.child.table);
+    // A partition may be one of the referenced table.
+    parent.oid == child.oid || (parent.partitioned.is_some() && child.partition.is_some())
 }
 
 fn too_many() -> SqlError {

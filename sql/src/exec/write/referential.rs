@@ -5,12 +5,13 @@
 //! longer than a thread's stack is deep.
 
 use super::children::{has_children, keep_out_new, referring};
+use super::key_side::{Leaf, Side, referencing_leaves};
+use super::key_value::assigned;
 use super::modify::Change;
 use super::trigger::Changed;
 use super::{constraint, foreign_key};
-use crate::catalog::ReferentialAction as Action;
+use crate::catalog::{ColumnMap, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
-use crate::exec::access::read::as_type;
 use crate::exec::access::{Timing, lock_relation};
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
 use crate::info::{Behalf, SessionInfo};
@@ -47,6 +48,8 @@ struct Cascade {
     plan: Arc<ModifyPlan>,
     event: TriggerEvent,
     changed: Vec<Changed>,
+    /// The table is the one that has the key, not a partition of it: its triggers of statements run.
+    is_named: bool,
 }
 
 impl Change<'_, '_> {
@@ -55,16 +58,22 @@ impl Change<'_, '_> {
     pub(super) async fn settle(&mut self) -> Result<()> {
         let mut tasks = vec![];
         push_tasks(&mut tasks, self.modify, std::mem::take(&mut self.referenced));
-        let (mut rules, mut cascades) = (Rules::new(), vec![]);
+        let (mut rules, mut cascades) = (Rules::new(), Vec::<Cascade>::new());
         while let Some(task) = tasks.pop() {
             Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
         }
-        for Cascade { plan, event, changed } in cascades {
+        // The rows of partitions before the statement of their table.
+        cascades.sort_by_key(|cascade| cascade.plan.codec.table.partitioned.is_some());
+        for Cascade { plan, event, changed, is_named } in cascades {
             let is_own = self.is_own_event(plan.codec.table.oid, event);
             let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
-            heard.after = changed;
-            heard.after_rows().await?;
-            if !is_own {
+            if plan.codec.table.partitioned.is_some() {
+                heard.tables = heard.changed_tables(&changed);
+            } else {
+                heard.after = changed;
+                heard.after_rows().await?;
+            }
+            if is_named && !is_own {
                 heard.triggers_of_event(TriggerTiming::After, event).await?;
             }
         }
@@ -106,18 +115,7 @@ impl Change<'_, '_> {
                 Ok(())
             }
             Action::Cascade | Action::SetNull | Action::SetDefault => {
-                let rule = self.rule(reference, rules).await?;
-                let set = match (action, new) {
-                    (Action::Cascade, None) => None,
-                    (Action::Cascade, Some(new)) => Some(new_key(reference, new)?),
-                    _ => Some(self.emptied(reference, action, &rule.owner)?),
-                };
-                let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
-                let cascade = self.cascade(&rule, event, cascades).await?;
-                let (replaced, changed) =
-                    self.change_children(reference, &rule, &key, set.as_deref()).await?;
-                cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
-                push_tasks(tasks, &rule.plan, replaced);
+                self.change_referring(task, &key, rules, tasks, cascades).await?;
                 if action == Action::SetDefault {
                     // The default may be the very key that went away.
                     let cause = Cause::Referenced;
@@ -126,6 +124,66 @@ impl Change<'_, '_> {
                 Ok(())
             }
         }
+    }
+
+    /// Deletes or changes the rows that refer to a key, in the referencing table or in each of its leaves.
+    async fn change_referring(
+        &mut self,
+        task: &Task,
+        key: &[Datum],
+        rules: &mut Rules,
+        tasks: &mut Vec<Task>,
+        cascades: &mut Vec<Cascade>,
+    ) -> Result<()> {
+        let (reference, named) = (&*task.reference, &task.reference.child.table);
+        let whole = self.rule(named, named.owner, rules).await?;
+        let set = self.new_values(task, &whole.owner)?;
+        let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
+        let of_whole = self.cascade(&whole, event, true, cascades).await?;
+        if named.partitioned.is_none() {
+            let (replaced, changed) =
+                self.change_children(reference.referencing(), &whole, key, set.as_deref()).await?;
+            of_whole.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
+            push_tasks(tasks, &whole.plan, replaced);
+            return Ok(());
+        }
+        let values: Vec<&Datum> = key.iter().collect();
+        for table in referencing_leaves(reference, &values, self.cx).await? {
+            let leaf = Leaf::new(&self.plan.catalog, reference.referencing(), table)?;
+            let rule = self.rule(&leaf.codec.table, named.owner, rules).await?;
+            let columns = ColumnMap::between(named, &leaf.codec.table)?;
+            let mut set = self.new_values(task, &whole.owner)?;
+            for (column, _) in set.iter_mut().flatten() {
+                *column = columns.position(*column).ok_or_else(SqlError::schema_changed)?;
+            }
+            let (replaced, changed) = self.change_children(leaf.side(), &rule, key, set.as_deref()).await?;
+            if let Some(at) = of_whole {
+                let up = |row: &Option<Vec<Datum>>| row.as_deref().map(|row| columns.up(row));
+                cascades[at]
+                    .changed
+                    .extend(changed.iter().map(|(event, old, new)| (*event, up(old), up(new))));
+            }
+            if !changed.is_empty() {
+                let cascade = self.cascade(&rule, event, false, cascades).await?;
+                cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
+            }
+            push_tasks(tasks, &rule.plan, replaced);
+        }
+        Ok(())
+    }
+
+    /// What an action gives to columns of the referencing table; `None`: it deletes the rows.
+    fn new_values(&self, task: &Task, owner: &Arc<SessionInfo>) -> Result<Option<Vec<(usize, Compiled)>>> {
+        let (reference, key) = (&*task.reference, &task.reference.key);
+        let (action, some) = match &task.row.1 {
+            Some(new) if key.on_update == Action::Cascade => return new_key(reference, new).map(Some),
+            None if key.on_delete == Action::Cascade => return Ok(None),
+            Some(_) => (key.on_update, &[][..]),
+            None => (key.on_delete, &key.set_columns[..]),
+        };
+        let mut set = self.emptied(reference, action, owner)?;
+        set.retain(|(column, _)| some.is_empty() || some.contains(&(*column as i16 + 1)));
+        Ok(Some(set))
     }
 
     /// Whether this very statement runs a table's statement triggers for an event.
@@ -139,6 +197,7 @@ impl Change<'_, '_> {
         &mut self,
         rule: &Rule,
         event: TriggerEvent,
+        is_named: bool,
         all: &mut Vec<Cascade>,
     ) -> Result<Option<usize>> {
         let table = rule.plan.codec.table.oid;
@@ -151,28 +210,27 @@ impl Change<'_, '_> {
         if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
             return Ok(Some(known));
         }
-        if !is_own {
+        if is_named && !is_own {
             let mut cx = self.cx.with_info(&rule.owner);
             Change::new(self.plan, &rule.plan, self.eval, &mut cx)
                 .triggers_of_event(TriggerTiming::Before, event)
                 .await?;
         }
-        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
+        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![], is_named });
         Ok(Some(all.len() - 1))
     }
 
-    /// The rule of the referencing table, whose descriptor is held from now on.
-    async fn rule(&mut self, reference: &ForeignKeyPlan, rules: &mut Rules) -> Result<Rule> {
-        let table = reference.child.table.oid;
+    /// The rule of a referencing table, whose descriptor is held from now on.
+    async fn rule(&mut self, child: &TableDescriptor, owner: Oid, rules: &mut Rules) -> Result<Rule> {
+        let table = child.oid;
         if let Some(rule) = rules.get(&table) {
             return Ok(rule.clone());
         }
         let catalog = self.plan.catalog.clone();
-        let owner = self.cx.info.acting_as(&catalog, reference.child.table.owner, Behalf::Owner);
+        let owner = self.cx.info.acting_as(&catalog, owner, Behalf::Owner);
         let cx = PlanContext { catalog, info: Arc::new(owner) };
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
         // As any change of the table: who must know all of its writers finds this one.
-        let child = &reference.child.table;
         let object = LockObject::Table { database: child.database.0, table: table.0 };
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
         lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;
@@ -203,13 +261,13 @@ impl Change<'_, '_> {
     /// who runs the statement hears of it: AFTER triggers run for him.
     async fn change_children(
         &mut self,
-        reference: &ForeignKeyPlan,
+        side: Side<'_>,
         rule: &Rule,
         key: &[Datum],
         set: Option<&[(usize, Compiled)]>,
     ) -> Result<(Vec<Replaced>, Vec<Changed>)> {
-        let Some(read) = referring(reference, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
-        keep_out_new(reference, key, self.cx)?;
+        let Some(read) = referring(side, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
+        keep_out_new(side, key, self.cx)?;
         let call = CallContext::new(&rule.owner, &self.plan.catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
@@ -240,7 +298,7 @@ fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Comp
     pairs
         .map(|(child, parent)| {
             let ty = reference.child.column_type(*child);
-            let value = as_type(new[*parent].clone(), ty.oid).ok_or_else(|| {
+            let value = assigned(&new[*parent], ty.oid).ok_or_else(|| {
                 let name = crate::types::format_type(ty.oid, -1);
                 SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
             })?;

@@ -91,7 +91,7 @@ impl Change<'_, '_> {
     }
 
     /// The rows before and after, for triggers that want to see all of them.
-    fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
+    pub(super) fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
         let codec = &self.modify.codec;
         let row = |row: &Vec<Datum>| record(codec, Some(row)).value();
         let table =

@@ -9,12 +9,19 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct ForeignKeyPlan {
     pub key: ForeignKey,
-    /// The referencing table.
+    /// The referencing table; it may be partitioned.
     pub child: Arc<TableCodec>,
     pub child_columns: Vec<usize>,
-    /// The referenced table.
+    /// The referenced table; it may be partitioned. In `referenced_by` it is the changed one, perhaps a partition of that.
     pub parent: Arc<TableCodec>,
     pub parent_columns: Vec<usize>,
+}
+
+impl ForeignKeyPlan {
+    /// Whether the referenced rows are in partitions of the table that the key names.
+    pub fn is_routed(&self) -> bool {
+        self.parent.table.partitioned.is_some() || self.parent.table.oid != self.key.referenced_table
+    }
 }
 
 pub(super) fn references(
@@ -23,46 +30,38 @@ pub(super) fn references(
     catalog: &CatalogSnapshot,
 ) -> Result<Vec<Arc<ForeignKeyPlan>>> {
     let checked = table.foreign_keys.iter().filter(|key| !key.unchecked);
-    checked.map(|key| foreign_key(key, table, codec, catalog)).collect()
+    checked
+        .map(|key| foreign_key(key, codec.clone(), TableCodec::of(catalog, key.referenced_table)?, catalog))
+        .collect()
 }
 
+/// The keys to the table and to the partitioned tables above it, oldest first.
 pub(super) fn referenced_by(
     table: &TableDescriptor,
     codec: &Arc<TableCodec>,
     catalog: &CatalogSnapshot,
 ) -> Result<Vec<Arc<ForeignKeyPlan>>> {
-    let mut plans: Vec<Arc<ForeignKeyPlan>> = vec![];
-    for child in catalog.referencing(table.oid) {
-        let child_codec =
-            if child.oid == table.oid { codec.clone() } else { TableCodec::of(catalog, child.oid)? };
-        let leads_here = |key: &&ForeignKey| key.referenced_table == table.oid && !key.unfollowed;
-        for key in child.foreign_keys.iter().filter(leads_here) {
-            plans.push(foreign_key(key, child, &child_codec, catalog)?);
-        }
-    }
-    plans.sort_by_key(|plan| plan.key.oid);
-    Ok(plans)
+    let followed = catalog.keys_over(table).into_iter().filter(|(_, key)| !key.unfollowed);
+    followed
+        .map(|(child, key)| foreign_key(key, TableCodec::of(catalog, child.oid)?, codec.clone(), catalog))
+        .collect()
 }
 
 fn foreign_key(
     key: &ForeignKey,
-    child: &TableDescriptor,
-    child_codec: &Arc<TableCodec>,
+    child: Arc<TableCodec>,
+    parent: Arc<TableCodec>,
     catalog: &CatalogSnapshot,
 ) -> Result<Arc<ForeignKeyPlan>> {
-    let parent = catalog
+    let target = catalog
         .table(key.referenced_table)
         .ok_or_else(|| SqlError::internal(format!("foreign key \"{}\" without its table", key.name)))?;
     let positions = |numbers: &[i16]| numbers.iter().map(|n| *n as usize - 1).collect();
     Ok(Arc::new(ForeignKeyPlan {
         key: key.clone(),
-        child: child_codec.clone(),
+        child,
         child_columns: positions(&key.columns),
-        parent: if parent.oid == child.oid {
-            child_codec.clone()
-        } else {
-            TableCodec::of(catalog, parent.oid)?
-        },
-        parent_columns: positions(&key.referenced_columns),
+        parent_columns: positions(&parent.table.numbers_of(target, &key.referenced_columns)),
+        parent,
     }))
 }

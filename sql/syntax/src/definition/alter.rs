@@ -32,6 +32,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     let actions = match shared(c)? {
         Some(action) => vec![action],
         None => match kind {
+            ObjectKind::Index if c.take(&["attach", "partition"]) => {
+                vec![AlterAction::AttachIndex(c.object_name()?)]
+            }
             ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView | ObjectKind::Index => {
                 c.list(table_action)?
             }
@@ -272,6 +275,14 @@ fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
     let given = c.part(|p| p.parse_constraint_characteristics())?.unwrap_or_default();
     let initially_deferred = given.initially == Some(sqlparser::ast::DeferrableInitial::Deferred);
     let deferrable = given.deferrable.unwrap_or(initially_deferred);
+    if initially_deferred && !deferrable {
+        let message = "constraint declared INITIALLY DEFERRED must be DEFERRABLE";
+        return Err(SqlError::new(sql_types::SqlState::SYNTAX_ERROR, message));
+    }
+    if let Some(words) = [["no", "inherit"], ["not", "valid"]].iter().find(|words| c.take(&words[..])) {
+        let message = format!("FOREIGN KEY constraints cannot be marked {}", words.join(" ").to_uppercase());
+        return Err(SqlError::new(sql_types::SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     Ok(AlterAction::AlterConstraint { name, deferrable, initially_deferred })
 }
 

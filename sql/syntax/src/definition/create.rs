@@ -16,6 +16,9 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 /// CREATE of what this family reads.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["create"])?;
+    if c.word() == Some("schema") {
+        return super::schema::create(c);
+    }
     let or_replace = c.take(&["or", "replace"]);
     // GLOBAL and LOCAL have no effect before TEMPORARY.
     let _ = c.take(&["global"]) || c.take(&["local"]);

@@ -1,0 +1,159 @@
+//! Foreign keys from and to partitioned tables: the copies that partitions have, and partitions that come and go.
+//!
+//! Who changes referenced rows looks for their children in the partitions that he knows. So a partition comes only while
+//! the referenced table has no writer, and goes only while the referencing ones have none.
+
+use super::{generated_name, plan_of, validate};
+use crate::catalog::{Descriptor, ForeignKey, TableDescriptor};
+use crate::ddl::change;
+use crate::ddl::constraint::has_constraint;
+use crate::ddl::index::current;
+use crate::exec::access::ExecContext;
+use crate::exec::write::{Hold, refuse_leaving};
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// Copies that were made, each with its table. Their rows have not been looked at.
+type Made = Vec<(Oid, ForeignKey)>;
+
+/// Gives each partition of a table its copy of a new key.
+pub(super) async fn spread(cx: &mut ExecContext<'_>, table: Oid, key: &ForeignKey) -> Result<Made> {
+    let open = partitions_of(cx, table).into_iter().map(|partition| (table, key.clone(), partition));
+    let open: Vec<_> = open.collect();
+    give_all(cx, open).await
+}
+
+/// Gives a new partition its copies of all keys. If it may have rows, they are looked at.
+pub(in crate::ddl) async fn adopt(
+    cx: &mut ExecContext<'_>,
+    parent: Oid,
+    child: Oid,
+    has_rows: bool,
+) -> Result<()> {
+    for key in current(cx, parent)?.foreign_keys {
+        if key.referenced_table == child {
+            let message = format!(
+                "cannot attach table \"{}\" as a partition because it is referenced by foreign key \"{}\"",
+                current(cx, child)?.name,
+                key.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        let referenced = current(cx, key.referenced_table)?;
+        change::replace(cx, Descriptor::Table(referenced.clone())).await?;
+        let made = give_all(cx, vec![(parent, key, child)]).await?;
+        if has_rows && !made.is_empty() {
+            for member in members(cx, &referenced) {
+                change::exclude_writers(cx, &member).await?;
+            }
+            validate_all(cx, made).await?;
+        }
+    }
+    Ok(())
+}
+
+/// 23503 when rows of a partition that is to be detached are referred to. Its copies become keys of its own.
+pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child: Oid) -> Result<()> {
+    let above = current(cx, parent)?;
+    let keys = cx.txn.catalog().snapshot().keys_over(&above).into_iter();
+    let keys: Vec<(Oid, ForeignKey)> = keys.map(|(table, key)| (table.oid, key.clone())).collect();
+    for (table, key) in keys {
+        let referencing = current(cx, table)?;
+        write_again(cx, &referencing).await?;
+        let plan = plan_of(cx, table, key)?;
+        refuse_leaving(&plan, child, cx).await?;
+    }
+    let mut table = current(cx, child)?;
+    if table.foreign_keys.iter().all(|key| key.parent == Oid::NONE) {
+        return Ok(());
+    }
+    let copies = table.foreign_keys.iter_mut().filter(|key| key.parent != Oid::NONE);
+    let mut referenced = vec![];
+    for key in copies {
+        key.parent = Oid::NONE;
+        referenced.push(key.referenced_table);
+    }
+    change::replace(cx, Descriptor::Table(table)).await?;
+    // Their writers have one more key to follow.
+    for table in referenced {
+        let table = current(cx, table)?;
+        write_again(cx, &table).await?;
+    }
+    Ok(())
+}
+
+/// A table, and its partitions at all levels.
+pub(super) fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
+    match table.partitioned {
+        Some(_) => cx.txn.catalog().snapshot().family(table.oid).into_iter().cloned().collect(),
+        None => vec![table.clone()],
+    }
+}
+
+/// Writes a table and its partitions as they are: their writers are waited for, and plans of theirs go stale.
+pub(super) async fn write_again(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+    for member in members(cx, table) {
+        change::replace(cx, Descriptor::Table(member)).await?;
+    }
+    Ok(())
+}
+
+/// Looks at the rows of tables with one key, or its copies. The referenced table has no writer.
+pub(super) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -> Result<()> {
+    let mut hold = Hold::Table;
+    for (table, key) in keys {
+        validate(cx, table, key, hold).await?;
+        hold = Hold::Kept;
+    }
+    Ok(())
+}
+
+/// As a stack, the oldest uppermost.
+fn partitions_of(cx: &ExecContext<'_>, table: Oid) -> Vec<Oid> {
+    let partitions = cx.txn.catalog().snapshot().children(table).filter(|child| child.partition.is_some());
+    let mut partitions: Vec<Oid> = partitions.map(|partition| partition.oid).collect();
+    partitions.reverse();
+    partitions
+}
+
+/// `open`: a partitioned table, its key, and a partition without a copy.
+async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)>) -> Result<Made> {
+    let mut made = vec![];
+    while let Some((table, key, partition)) = open.pop() {
+        cx.cancel.check()?;
+        let (table, mut partition) = (current(cx, table)?, current(cx, partition)?);
+        change::refuse_waiting(cx, &partition, "ALTER TABLE")?;
+        let mut copy = ForeignKey {
+            columns: partition.numbers_of(&table, &key.columns),
+            set_columns: partition.numbers_of(&table, &key.set_columns),
+            comment: None,
+            unchecked: false,
+            parent: key.oid,
+            ..key
+        };
+        if let Some(own) = partition.foreign_keys.iter_mut().find(|own| may_stand_for(own, &copy)) {
+            own.parent = copy.parent;
+        } else {
+            copy.oid = cx.node.next_oid().await?;
+            if has_constraint(cx, &partition, &copy.name) {
+                copy.name = generated_name(cx, &partition, &copy.columns);
+            }
+            let oid = partition.oid;
+            open.extend(partitions_of(cx, oid).into_iter().map(|below| (oid, copy.clone(), below)));
+            partition.foreign_keys.push(copy.clone());
+            made.push((oid, copy));
+        }
+        change::replace(cx, Descriptor::Table(partition)).await?;
+    }
+    Ok(made)
+}
+
+fn may_stand_for(own: &ForeignKey, copy: &ForeignKey) -> bool {
+    own.parent == Oid::NONE
+        && !own.not_valid
+        && (own.referenced_table, &own.referenced_columns)
+            == (copy.referenced_table, &copy.referenced_columns)
+        && own.referenced_index == copy.referenced_index
+        && (&own.columns, &own.set_columns) == (&copy.columns, &copy.set_columns)
+        && (own.on_delete, own.on_update, own.match_full) == (copy.on_delete, copy.on_update, copy.match_full)
+        && own.deferral() == copy.deferral()
+}

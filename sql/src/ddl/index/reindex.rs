@@ -1,0 +1,140 @@
+//! REINDEX: the entries are made again, in a place of their own.
+
+use super::current;
+use crate::catalog::Descriptor;
+use crate::ddl::names::{self, parts};
+use crate::ddl::{change, online, rewrite, truncate};
+use crate::exec::access::{ExecContext, Steps};
+use crate::parse::definition::Reindexed;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::ObjectName;
+
+pub(in crate::ddl) async fn run(
+    what: Reindexed,
+    name: &ObjectName,
+    concurrently: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    match what {
+        Reindexed::System if concurrently => {
+            let message = "cannot reindex system catalogs concurrently";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        Reindexed::Database if concurrently => {
+            let message = "cannot reindex system catalogs concurrently, skipping all";
+            cx.warning(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        _ => {}
+    }
+    let Named { indexes, partitioned } = named(what, name, concurrently, cx)?;
+    if what == Reindexed::Table && indexes.is_empty() && !partitioned {
+        let table = parts(name)?.pop().unwrap_or_default();
+        let message = format!("table \"{table}\" has no indexes to reindex");
+        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+    for oid in indexes {
+        let Some(mut index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
+        let mut table = current(cx, index.table)?;
+        if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
+            let message = "concurrent index creation for exclusion constraints is not supported";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        // The rows themselves are the primary index.
+        if !index.has_entries() || table.partitioned.is_some() {
+            continue;
+        }
+        if concurrently && online::may(cx, &table, &index) {
+            online::rebuild(cx, &table, &index).await?;
+            continue;
+        }
+        change::exclude_users(cx, &table).await?;
+        let old = rewrite::codec(cx, table.oid)?.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
+        index.number = table.next_index_number;
+        table.next_index_number += 1;
+        change::replace(cx, Descriptor::Index(index)).await?;
+        change::replace(cx, Descriptor::Table(table.clone())).await?;
+        rewrite::fill_index(cx, &table, oid).await?;
+        if let Some(old) = old {
+            truncate::drop_storage(cx, old).await?;
+        }
+    }
+    Ok(())
+}
+
+struct Named {
+    indexes: Vec<Oid>,
+    /// They are those of the partitions of what was named.
+    partitioned: bool,
+}
+
+fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContext<'_>) -> Result<Named> {
+    if !matches!(what, Reindexed::Index | Reindexed::Table) {
+        return Ok(Named { indexes: indexes_in(what, name, cx)?, partitioned: false });
+    }
+    let Some(found) = names::find(name, cx)? else {
+        if concurrently && cx.info.superuser && names::system_catalog(name, cx).is_some() {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot reindex system catalogs concurrently",
+            ));
+        }
+        return Err(names::no_relation(name, cx));
+    };
+    let (word, table, index) = match (what, &*found) {
+        (Reindexed::Index, Descriptor::Index(index)) => ("index", current(cx, index.table)?, Some(index.oid)),
+        (Reindexed::Table, Descriptor::Table(table)) => ("table", table.clone(), None),
+        _ => {
+            let wanted = if what == Reindexed::Index { "an index" } else { "a table or materialized view" };
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not {wanted}", found.name()),
+            ));
+        }
+    };
+    change::require_owner(cx, word, found.name(), table.owner)?;
+    let (catalog, partitioned) = (cx.txn.catalog().snapshot(), table.partitioned.is_some());
+    if partitioned && matches!(cx.txn.steps, Steps::One) {
+        let message = format!("REINDEX {} cannot run inside a transaction block", word.to_uppercase());
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
+    let mut indexes = vec![];
+    for member in if partitioned { catalog.family(table.oid) } else { vec![&table] } {
+        match index {
+            Some(index) => indexes.extend(catalog.index_within(index, member.oid).map(|part| part.oid)),
+            None => indexes.extend(catalog.indexes_of(member.oid).map(|index| index.oid)),
+        }
+    }
+    Ok(Named { indexes, partitioned })
+}
+
+/// Those of a schema or the database. Who owns that needs to own none of the tables in it.
+fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Vec<Oid>> {
+    let catalog = cx.txn.catalog().snapshot();
+    let mut within: Vec<Oid> = match what {
+        Reindexed::Schema => {
+            let schema = names::schema_named(&parts(name)?.join("."), cx)?;
+            if let Some(Descriptor::Schema(schema)) = catalog.get(schema).map(|found| &**found) {
+                change::require_owner(cx, "schema", &schema.name, schema.owner)?;
+            }
+            catalog
+                .relations_in(schema)
+                .filter(|found| matches!(&***found, Descriptor::Index(_)))
+                .map(|i| i.oid())
+                .collect()
+        }
+        _ => {
+            let name = parts(name)?.join(".");
+            let database = catalog.database(&name).filter(|database| database.oid == catalog.database);
+            let Some(database) = database else {
+                let message = "can only reindex the currently open database";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            };
+            change::require_owner(cx, "database", &name, database.owner)?;
+            // The catalogs are made from the definitions: they have no indexes.
+            let found = catalog.objects().filter(|_| what == Reindexed::Database);
+            found.filter(|found| matches!(&***found, Descriptor::Index(_))).map(|index| index.oid()).collect()
+        }
+    };
+    within.sort_unstable();
+    Ok(within)
+}

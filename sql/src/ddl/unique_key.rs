@@ -1,0 +1,256 @@
+//! PRIMARY KEY and UNIQUE. `only`: the tables below the named one are left as they are.
+
+use super::dependency::Object;
+use super::index::{self, NewIndex, current, generated_name, included, partitioned};
+use super::names::fold;
+use super::{change, drop, foreign_key, rewrite, table as tables};
+use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::exec::access::ExecContext;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::{
+    ConstraintUsingIndex, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
+    UniqueConstraint,
+};
+
+pub(super) async fn add_primary(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    key: &PrimaryKeyConstraint,
+    only: bool,
+) -> Result<()> {
+    let table = current(cx, oid)?;
+    let index = IndexDescriptor {
+        deferral: foreign_key::deferral(key.characteristics.as_ref())?,
+        columns: key_columns(&table, &key.columns, "primary key")?,
+        include: included(&table, &key.include)?,
+        primary: true,
+        ..Default::default()
+    };
+    add(cx, table, key.name.as_ref(), index, only).await
+}
+
+pub(super) async fn add_unique(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    key: &UniqueConstraint,
+    only: bool,
+) -> Result<()> {
+    let table = current(cx, oid)?;
+    let index = IndexDescriptor {
+        deferral: foreign_key::deferral(key.characteristics.as_ref())?,
+        columns: key_columns(&table, &key.columns, "unique")?,
+        include: included(&table, &key.include)?,
+        nulls_not_distinct: matches!(key.nulls_distinct, NullsDistinctOption::NotDistinct),
+        ..Default::default()
+    };
+    add(cx, table, key.name.as_ref(), index, only).await
+}
+
+async fn add(
+    cx: &mut ExecContext<'_>,
+    table: TableDescriptor,
+    name: Option<&Ident>,
+    index: IndexDescriptor,
+    only: bool,
+) -> Result<()> {
+    let mut index = IndexDescriptor { unique: true, constraint: cx.node.next_oid().await?, ..index };
+    index.name = name.map_or_else(|| generated_name(cx, &table, &index), fold);
+    let made = if index.primary {
+        forbid_nulls_below(cx, &table, &index.columns, only).await?;
+        primary_key(cx, table, NewIndex(index)).await?
+    } else {
+        index::add(cx, table.oid, NewIndex(index)).await?
+    };
+    partitioned::spread(cx, made, only).await
+}
+
+/// The columns of a primary key are NOT NULL in all tables that have them from its table.
+async fn forbid_nulls_below(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    columns: &[IndexColumn],
+    only: bool,
+) -> Result<()> {
+    if only && table.partitioned.is_none() {
+        return Ok(());
+    }
+    let numbers: Vec<i16> = columns.iter().map(|column| column.column).collect();
+    let below = cx.txn.catalog().snapshot().family(table.oid).into_iter().skip(1);
+    for mut member in below.cloned().collect::<Vec<_>>() {
+        let numbers = member.numbers_of(table, &numbers);
+        let nullable =
+            numbers.iter().filter_map(|number| member.column(*number)).find(|column| !column.not_null);
+        let Some(nullable) = nullable else { continue };
+        if only {
+            let detail = format!(
+                "Column \"{}\" of relation \"{}\" is not already NOT NULL.",
+                nullable.name, member.name
+            );
+            return Err(SqlError::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                "constraint must be added to child tables too",
+            )
+            .with_detail(detail)
+            .with_hint("Do not specify the ONLY keyword."));
+        }
+        change::exclude_users(cx, &member).await?;
+        forbid_nulls(cx, &mut member, &numbers).await?;
+    }
+    Ok(())
+}
+
+async fn forbid_nulls(cx: &mut ExecContext<'_>, table: &mut TableDescriptor, numbers: &[i16]) -> Result<()> {
+    for at in numbers.iter().map(|number| *number as usize - 1) {
+        if !table.columns[at].not_null {
+            rewrite::refuse_nulls(cx, table, at).await?;
+            table.columns[at].not_null = true;
+        }
+    }
+    change::replace(cx, Descriptor::Table(table.clone())).await
+}
+
+/// The primary key of one table; its index. The columns become NOT NULL and the key that rows are stored under. A
+/// deferrable one is an index beside the rows, since two of them may have the same key for a while.
+pub(super) async fn primary_key(
+    cx: &mut ExecContext<'_>,
+    mut table: TableDescriptor,
+    NewIndex(new): NewIndex,
+) -> Result<Oid> {
+    if cx.txn.catalog().snapshot().indexes_of(table.oid).any(|index| index.primary) {
+        let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    partitioned::require_key(&table, &new)?;
+    change::exclude_users(cx, &table).await?;
+    let numbers: Vec<i16> = new.columns.iter().map(|column| column.column).collect();
+    if new.deferral.is_deferrable() {
+        forbid_nulls(cx, &mut table, &numbers).await?;
+        return index::add(cx, table.oid, NewIndex(new)).await;
+    }
+    let old = rewrite::codec(cx, table.oid)?;
+    numbers.iter().for_each(|number| table.columns[*number as usize - 1].not_null = true);
+    table.key_columns = numbers;
+    let oid = cx.node.next_oid().await?;
+    let index = IndexDescriptor {
+        oid,
+        database: table.database,
+        schema: table.schema,
+        table: table.oid,
+        number: 0,
+        ..new
+    };
+    table.primary_key = oid;
+    tables::set_layout(&mut table);
+    change::create(cx, Descriptor::Index(index)).await?;
+    rewrite::rewrite_rows(cx, &old, table, &[]).await?;
+    Ok(oid)
+}
+
+/// Drops a primary key: its rows move under row ids. The columns stay NOT NULL.
+pub(super) async fn drop_primary_key(
+    cx: &mut ExecContext<'_>,
+    index: &Descriptor,
+    mut table: TableDescriptor,
+) -> Result<()> {
+    let old = rewrite::codec(cx, table.oid)?;
+    table.primary_key = Oid::NONE;
+    table.key_columns.clear();
+    tables::set_layout(&mut table);
+    change::remove(cx, index).await?;
+    rewrite::rewrite_rows(cx, &old, table, &[]).await
+}
+
+/// Key columns: plain, each once, without order of their own.
+fn key_columns(table: &TableDescriptor, given: &[AstColumn], what: &str) -> Result<Vec<IndexColumn>> {
+    let resolved = index::columns(table, given).map_err(|e| match e.code() {
+        SqlState::UNDEFINED_COLUMN => {
+            let message = e.message().replace("does not exist", "named in key does not exist");
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+        }
+        _ => e,
+    })?;
+    for (i, column) in resolved.iter().enumerate() {
+        if resolved[..i].iter().any(|c| c.column == column.column) {
+            let name = table.column(column.column).map_or("", |c| &c.name);
+            let message = format!("column \"{name}\" appears twice in {what} constraint");
+            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+        }
+    }
+    Ok(resolved)
+}
+
+/// ADD CONSTRAINT … USING INDEX: an index becomes the constraint's.
+pub(super) async fn using_index(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    using: &ConstraintUsingIndex,
+    primary: bool,
+    only: bool,
+) -> Result<()> {
+    let deferral = foreign_key::deferral(using.characteristics.as_ref())?;
+    let (table, name) = (current(cx, oid)?, fold(&using.index_name));
+    let catalog = cx.txn.catalog().snapshot();
+    let Some(index) = catalog.indexes_of(oid).find(|index| index.name == name).cloned() else {
+        let message = format!("index \"{name}\" does not exist");
+        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+    };
+    refuse_unfit(&table, &index)?;
+    if index.parent != Oid::NONE && deferral.is_deferrable() {
+        return Err(SqlError::not_built("a deferrable constraint on a part of a partitioned index"));
+    }
+    let wanted = using.name.as_ref().map_or_else(|| name.clone(), fold);
+    if wanted != name {
+        let message =
+            format!("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"{name}\" to \"{wanted}\"");
+        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+    let index =
+        IndexDescriptor { name: wanted, constraint: cx.node.next_oid().await?, primary, deferral, ..index };
+    if !primary && !deferral.is_deferrable() {
+        return change::replace(cx, Descriptor::Index(index)).await;
+    }
+    // Rows are stored under a primary key, and the entries of a deferrable key have another form.
+    drop::with_dependents(&[Object::Whole(index.oid)], false, cx).await?;
+    if primary {
+        let table = current(cx, oid)?;
+        forbid_nulls_below(cx, &table, &index.columns, only).await?;
+        primary_key(cx, table, NewIndex(IndexDescriptor { nulls_not_distinct: false, ..index })).await?;
+    } else {
+        index::add(cx, oid, NewIndex(index)).await?;
+    }
+    Ok(())
+}
+
+fn refuse_unfit(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
+    let (name, not_ready) = (&index.name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE);
+    if index.constraint != Oid::NONE {
+        return Err(SqlError::new(
+            not_ready,
+            format!("index \"{name}\" is already associated with a constraint"),
+        ));
+    }
+    if !index.is_valid() {
+        return Err(SqlError::new(not_ready, format!("index \"{name}\" is not valid")));
+    }
+    let is_unusual = |c: &IndexColumn| {
+        let collates =
+            c.collation != Oid::NONE && c.type_in(table).is_some_and(|ty| ty.collation != c.collation);
+        c.descending || c.nulls_first || c.class != Oid::NONE || collates
+    };
+    let message = if !index.unique {
+        format!("\"{name}\" is not a unique index")
+    } else if index.columns.iter().any(|c| c.expr.is_some()) {
+        format!("index \"{name}\" contains expressions")
+    } else if index.predicate.is_some() {
+        format!("\"{name}\" is a partial index")
+    } else if let Some(at) = index.columns.iter().position(is_unusual) {
+        format!("index \"{name}\" column number {} does not have default sorting behavior", at + 1)
+    } else if table.partitioned.is_some() {
+        let message = "ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    } else {
+        return Ok(());
+    };
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+        .with_detail("Cannot create a primary key or unique constraint using such an index."))
+}

@@ -1,0 +1,147 @@
+//! The two sides of a foreign key where tables are partitioned: the leaves that a key's rows can be in.
+//!
+//! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its definition is then
+//! no longer the one that the statement knows, the statement fails with 40001.
+
+use super::key_value::as_key;
+use crate::catalog::store::{descriptor_key, name_key};
+use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use crate::exec::access::{ExecContext, lock_relation};
+use crate::plan::ForeignKeyPlan;
+use crate::table::{Partitions, TableCodec};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, txn_error};
+use smallvec::SmallVec;
+use std::sync::Arc;
+use txn::{Key, LatestSource, LockObject, TableMode, WaitPolicy};
+
+/// A table that stores rows, and the positions of a foreign key's columns in it.
+#[derive(Clone, Copy)]
+pub(super) struct Side<'s> {
+    pub(super) codec: &'s Arc<TableCodec>,
+    pub(super) columns: &'s [usize],
+}
+
+/// A side that no plan has.
+pub(super) struct Leaf {
+    pub(super) codec: Arc<TableCodec>,
+    columns: SmallVec<[usize; 4]>,
+}
+
+impl Leaf {
+    /// What stands for a side in a member of its table's family.
+    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, member: Oid) -> Result<Leaf> {
+        if side.codec.table.oid == member {
+            return Ok(Leaf { codec: side.codec.clone(), columns: side.columns.into() });
+        }
+        let codec = TableCodec::of(catalog, member)?;
+        let position = |at: &usize| {
+            let column = codec.table.column_named(&side.codec.table.columns[*at].name);
+            column.map(|column| column.number as usize - 1).ok_or_else(SqlError::schema_changed)
+        };
+        Ok(Leaf { columns: side.columns.iter().map(position).collect::<Result<_>>()?, codec })
+    }
+
+    pub(super) fn side(&self) -> Side<'_> {
+        Side { codec: &self.codec, columns: &self.columns }
+    }
+}
+
+impl ForeignKeyPlan {
+    pub(super) fn referencing(&self) -> Side<'_> {
+        Side { codec: &self.child, columns: &self.child_columns }
+    }
+
+    pub(super) fn referenced(&self) -> Side<'_> {
+        Side { codec: &self.parent, columns: &self.parent_columns }
+    }
+}
+
+/// The partitions of a table that may have rows with a key's values.
+enum Candidates {
+    Only(Option<Oid>),
+    /// The partition key has other columns.
+    All,
+}
+
+fn candidates(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    side: Side<'_>,
+    key: &[&Datum],
+) -> Result<Candidates> {
+    let partitions = Partitions::of(catalog, table.oid)?;
+    let columns = table.partitioned.iter().flat_map(|key| &key.columns);
+    let mut values: SmallVec<[Datum; 2]> = SmallVec::new();
+    for (column, part) in columns.zip(&partitions.parts) {
+        let name = table.column(column.column).map(|column| &column.name);
+        let at = side.columns.iter().position(|at| Some(&side.codec.table.columns[*at].name) == name);
+        let Some(at) = at else { return Ok(Candidates::All) };
+        let Some(value) = as_key(key[at], part.ty.oid) else { return Ok(Candidates::Only(None)) };
+        values.push(value);
+    }
+    partitions.find(&values).map(Candidates::Only)
+}
+
+/// The leaf that has the referenced row, if any has. A unique key has the columns of all partition keys.
+pub(super) fn referenced_leaf(
+    catalog: &CatalogSnapshot,
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+) -> Result<Option<Leaf>> {
+    let mut oid = reference.key.referenced_table;
+    loop {
+        let table = catalog.table(oid).ok_or_else(SqlError::schema_changed)?;
+        if table.partitioned.is_none() {
+            return Leaf::new(catalog, reference.referenced(), oid).map(Some);
+        }
+        match candidates(catalog, table, reference.referenced(), key)? {
+            Candidates::Only(Some(partition)) => oid = partition,
+            Candidates::Only(None) => return Ok(None),
+            Candidates::All => return Err(SqlError::internal("a unique key without the partition key")),
+        }
+    }
+}
+
+/// The leaves of the referencing table that may have rows with a key, oldest first. One that has come since the
+/// statement began would be missed: that fails it.
+pub(super) async fn referencing_leaves(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Oid>> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let (mut open, mut leaves) = (vec![reference.child.table.oid], vec![]);
+    while let Some(oid) = open.pop() {
+        let Some((found, table)) = catalog.get(oid).zip(catalog.table(oid)) else { continue };
+        if table.partitioned.is_none() {
+            leaves.push(oid);
+            continue;
+        }
+        refuse_newer(name_key(found)?.into(), cx).await?;
+        match candidates(&catalog, table, reference.referencing(), key)? {
+            Candidates::Only(partition) => open.extend(partition),
+            Candidates::All => open.extend(catalog.children(oid).map(|partition| partition.oid)),
+        }
+    }
+    leaves.sort_unstable();
+    Ok(leaves)
+}
+
+/// Keeps the definition of a leaf as the statement knows it, until the transaction ends.
+pub(super) async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
+    if !cx.txn.open(cx.node).try_lock_table(object, TableMode::RowShare) {
+        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+        lock_relation(cx, &table.name, object, TableMode::RowShare, wait).await?;
+    }
+    refuse_newer(descriptor_key(table.database, table.oid).into(), cx).await
+}
+
+async fn refuse_newer(row: Key, cx: &mut ExecContext<'_>) -> Result<()> {
+    let known = cx.txn.catalog().snapshot().version;
+    match cx.txn.open(cx.node).latest(&row).await.map_err(txn_error)?.source {
+        LatestSource::Committed(newest) if newest > known => Err(SqlError::schema_changed()),
+        _ => Ok(()),
+    }
+}
