@@ -14,6 +14,7 @@ pub use runner::context;
 use crate::exec::access::sequence::store_set;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::exec::batch::{self, BatchState};
+use crate::exec::row::family::{self, FamilyState};
 use crate::exec::row::nested::{self, NestedState};
 use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::modify::{self, ModifyState};
@@ -34,6 +35,7 @@ pub struct Execution {
 
 enum State {
     Select(SelectState),
+    Family(FamilyState),
     Nested(NestedState),
     Batch(Box<BatchState>),
     Modify(ModifyState),
@@ -49,6 +51,7 @@ enum State {
 pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
     let state = match &plan.kind {
         PlanKind::Select(_) => State::Select(SelectState::default()),
+        PlanKind::Family(_) => State::Family(FamilyState::default()),
         PlanKind::Nested(_) => State::Nested(NestedState::default()),
         PlanKind::Batch(_) => State::Batch(Box::default()),
         PlanKind::Modify(_) => State::Modify(ModifyState::default()),
@@ -72,6 +75,7 @@ pub fn run_now(
 ) -> Option<Result<Progress>> {
     match &plan.kind {
         PlanKind::Select(select) => select::run_now(plan, select, params, cx, max_rows, sink),
+        PlanKind::Family(select) => family::run_now(plan, select, params, cx, max_rows, sink),
         _ => None,
     }
 }
@@ -81,6 +85,7 @@ impl State {
     fn is_untouched(&self) -> bool {
         match self {
             State::Select(state) => state.sent() == 0,
+            State::Family(state) => state.sent() == 0,
             State::Nested(state) => state.sent == 0,
             State::Batch(state) => state.sent() == 0,
             // Its own errors say so.
@@ -122,6 +127,9 @@ impl Execution {
             }
             (State::Select(state), PlanKind::Select(select)) => {
                 select::run(state, &plan, select, &self.params, cx, max_rows, sink).await
+            }
+            (State::Family(state), PlanKind::Family(select)) => {
+                Box::pin(family::run(state, &plan, select, &self.params, cx, max_rows, sink)).await
             }
             (State::Modify(state), PlanKind::Modify(modify)) => {
                 Box::pin(modify::run(state, &plan, modify, &self.params, cx, max_rows, sink)).await
@@ -175,6 +183,7 @@ impl Execution {
 fn finished_tag(kind: &PlanKind) -> String {
     match kind {
         PlanKind::Select(_)
+        | PlanKind::Family(_)
         | PlanKind::Nested(_)
         | PlanKind::Batch(_)
         | PlanKind::Parts(_)

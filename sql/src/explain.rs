@@ -1,10 +1,11 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
-//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes,
+//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with `family`,
 //! `exec::batch::explain` for the rest. `text` and `document` print it, `run` answers the statement, and with
 //! ANALYZE runs the plan first.
 
 mod document;
+mod family;
 mod nested;
 mod output;
 mod row;

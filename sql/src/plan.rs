@@ -4,6 +4,7 @@
 //!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
 //!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
+//! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
 //! - `size`: how many rows a table gives. `key_subquery`, `order`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
@@ -21,6 +22,8 @@ mod constant;
 mod cursor;
 mod effort;
 pub(crate) mod explain;
+mod family_read;
+mod family_select;
 mod inner;
 pub(crate) mod key_subquery;
 mod modify;
@@ -47,6 +50,8 @@ pub use constant::has_failing_constant;
 pub use cursor::prepare_cursor;
 pub use effort::Effort;
 pub(crate) use explain::scan::{Shown, scan};
+pub(crate) use family_read::{FamilyRead, MemberRead, in_member};
+pub use family_select::FamilySelect;
 pub(crate) use inner::{Plans, plan_inner};
 pub(crate) use key_subquery::in_list;
 pub(crate) use modify::{
@@ -105,6 +110,8 @@ pub struct Plan {
 #[derive(Debug)]
 pub enum PlanKind {
     Select(SelectPlan),
+    /// The same over a table with those below it.
+    Family(Box<FamilySelect>),
     /// A few rows, of several tables or grouped or sorted.
     Nested(Box<NestedPlan>),
     /// What the row executor does not take.
@@ -125,7 +132,17 @@ pub enum PlanKind {
 impl Plan {
     /// Whether memory alone can answer it.
     pub fn is_immediate(&self) -> bool {
-        matches!(&self.kind, PlanKind::Select(select) if select.immediate) && self.effort == Effort::Little
+        self.select().is_some_and(|select| select.immediate) && self.effort == Effort::Little
+    }
+
+    /// A SELECT over one table at most, or the one that those of all partitions are like.
+    fn select(&self) -> Option<&SelectPlan> {
+        match &self.kind {
+            PlanKind::Select(select) => Some(select),
+            PlanKind::Family(family) => Some(&family.model)
+                .filter(|model| model.read.as_ref().is_some_and(TableRead::is_of_partitions)),
+            _ => None,
+        }
     }
 
     /// Whether it finds every row that it reads by values of a key or an index, whatever these are.
@@ -135,7 +152,9 @@ impl Plan {
             Access::Rows(range) | Access::Index { range, .. } => !range.equal.is_empty(),
         };
         match &self.kind {
-            PlanKind::Select(select) => select.read.as_ref().is_none_or(found),
+            PlanKind::Select(_) | PlanKind::Family(_) => {
+                self.select().is_some_and(|select| select.read.as_ref().is_none_or(found))
+            }
             PlanKind::Nested(nested) => nested.query.finds_its_rows(&found),
             PlanKind::Modify(modify) => match &modify.action {
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => true,
@@ -151,7 +170,10 @@ impl Plan {
     /// waits for one of them.
     pub fn reads_a_range(&self) -> bool {
         let read = match &self.kind {
-            PlanKind::Select(SelectPlan { read: Some(read), .. }) => read,
+            PlanKind::Select(_) | PlanKind::Family(_) => match self.select() {
+                Some(SelectPlan { read: Some(read), .. }) => read,
+                _ => return false,
+            },
             PlanKind::Modify(modify) => match &modify.action {
                 ModifyAction::Update { rows: TargetRows::Table(read), .. }
                 | ModifyAction::Delete { rows: TargetRows::Table(read) } => read,

@@ -60,6 +60,7 @@ fn steps(
     for next in &query.tables {
         let scan = match &next.source {
             NestedSource::Stored(read) => table(explain, read, Some(&next.step), &given, cx)?,
+            NestedSource::Family(read) => super::family::item(explain, read, &next.step, &given, cx)?,
             NestedSource::Queries { queries, .. } => {
                 let mut scan = match queries.len() {
                     1 => named("Subquery Scan", next),

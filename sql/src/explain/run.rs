@@ -1,6 +1,6 @@
 //! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{document, nested, output, row as point, text};
+use super::{document, family, nested, output, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::batch as relational;
 use crate::parse::ExplainFormat;
@@ -48,7 +48,11 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let mut planning = explain.planning;
     let mut execution = None;
     let relational = match &explain.plan.kind {
-        PlanKind::Nested(plan) if may_be_short(plan, &cx.txn.view(cx.node), &cx.node.statistics)? => None,
+        PlanKind::Nested(plan)
+            if may_be_short(plan, &explain.plan.catalog, &cx.txn.view(cx.node), &cx.node.statistics)? =>
+        {
+            None
+        }
         _ => explain.plan.batch(),
     };
     let mut root = match relational {
@@ -98,6 +102,7 @@ async fn steps(
 ) -> Result<Node> {
     match kind {
         PlanKind::Select(select) => point::select(explain, select, params, cx),
+        PlanKind::Family(select) => family::select(explain, select, params, cx),
         PlanKind::Nested(plan) => nested::nested(explain, plan, params, cx),
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
         PlanKind::Batch(query) => point::planned(explain, query, params, cx).await,

@@ -125,6 +125,11 @@ impl Access {
 }
 
 impl TableRead {
+    /// Whether it is the model for a table's partitions, which have its keys and indexes. Tables that inherit need not.
+    pub(crate) fn is_of_partitions(&self) -> bool {
+        self.codec.table.partitioned.is_some()
+    }
+
     /// The whole condition on a row that changed since it was found: an index access guaranteed some
     /// conjuncts of the old row only.
     pub(crate) fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {

@@ -28,6 +28,8 @@ pub fn prepare_cursor(
     let mut kind = plan_query(cx, query.clone())?;
     if let PlanKind::Select(select) = &mut kind {
         select.shows_key = true;
+    } else if let PlanKind::Family(family) = &mut kind {
+        family.model.shows_key = true;
     } else {
         query.targets.extend(tables.iter().map(|(range, _)| row_key(*range)));
         kind = plan_query(cx, query)?;
@@ -62,7 +64,7 @@ fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
         return vec![];
     }
     let table = |(at, entry): (usize, &crate::ir::FromEntry)| match &entry.kind {
-        FromKind::Table(descriptor) => match &**descriptor {
+        FromKind::Table(descriptor) | FromKind::Family(descriptor) => match &**descriptor {
             Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,
         },

@@ -1,5 +1,6 @@
 //! A plan as EXPLAIN shows it: a tree of steps with their costs.
 
+pub(crate) mod append;
 pub(crate) mod scan;
 
 use crate::ir::Query;

@@ -50,19 +50,22 @@ pub(crate) fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
 }
 
 /// Whether rows of a table are found by this column: the whole key for a list of values, the beginning
-/// of the key or of an index for one.
+/// of the key or a part of the partition key for one.
 fn is_key(query: &Query, column: &Expr, list: bool) -> bool {
     let ExprKind::Column(c) = &column.kind else { return false };
     if c.levels_up != 0 {
         return false;
     }
-    let Some(FromKind::Table(table)) = query.ranges.get(c.range.0 as usize).map(|r| &r.kind) else {
+    let Some(table) = query.ranges.get(c.range.0 as usize).and_then(|r| r.kind.table()) else {
         return false;
     };
     let Descriptor::Table(table) = &**table else { return false };
     match list {
         true => table.key_columns == [c.column],
-        false => table.key_columns.first() == Some(&c.column),
+        false => {
+            let mut partition_key = table.partitioned.iter().flat_map(|key| &key.columns);
+            table.key_columns.first() == Some(&c.column) || partition_key.any(|part| part.column == c.column)
+        }
     }
 }
 

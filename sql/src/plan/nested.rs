@@ -62,6 +62,8 @@ pub struct NestedQuery {
     pub numbers: Vec<Numbering>,
     /// Empty: rows come in the order asked for.
     pub(crate) order: Vec<(Compiled, CallOrder)>,
+    /// The order is that of the family that gives the rows: its first rows in that order give the first ones of all.
+    pub(crate) is_led: bool,
     /// Of equal rows one is left.
     pub distinct: bool,
     /// DISTINCT ON: of rows that have the same values here the first is left.
@@ -83,7 +85,7 @@ impl NestedQuery {
 
     /// Whether `found` holds for every read of a stored table, and everything that is read is stored.
     pub(crate) fn finds_its_rows(&self, found: &dyn Fn(&TableRead) -> bool) -> bool {
-        self.tables.iter().all(|table| table.source.stored().is_some_and(found))
+        self.tables.iter().all(|table| table.source.model().is_some_and(found))
             && self.asked.iter().chain(&self.inner).all(|asked| asked.query.finds_its_rows(found))
     }
 
@@ -174,8 +176,13 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
         }
         Distinct::No | Distinct::All => vec![],
     };
-    let order =
-        if sorted && groups.is_none() && numbers.is_empty() { vec![] } else { sort_keys(&rest.order_by)? };
+    let sorted = sorted && groups.is_none() && numbers.is_empty();
+    // The rows of several members are sorted together.
+    let leads =
+        |table: &NestedTable| matches!(&table.source, NestedSource::Family(own) if !own.order_by.is_empty());
+    let has_leader = tables.iter().any(leads);
+    let order = if sorted && !has_leader { vec![] } else { sort_keys(&rest.order_by)? };
+    let is_led = sorted && has_leader && !distinct && distinct_on.is_empty();
     let visible = rest.targets.iter().filter(|target| !target.junk);
     Ok(Some(NestedQuery {
         given,
@@ -187,6 +194,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
         groups,
         numbers,
         order,
+        is_led,
         distinct,
         distinct_on,
         targets: visible.map(|t| Ok((constant(&t.expr)?, t.expr.ty.oid))).collect::<Result<_>>()?,

@@ -8,8 +8,9 @@ impl Plan {
     pub(crate) fn outline(&self) -> Option<String> {
         let reads: Vec<&TableRead> = match &self.kind {
             PlanKind::Select(select) => select.read.iter().collect(),
+            PlanKind::Family(family) => family.model.read.iter().collect(),
             PlanKind::Nested(nested) => {
-                let reads = nested.query.tables.iter().filter_map(|table| table.source.stored());
+                let reads = nested.query.tables.iter().filter_map(|table| table.source.model());
                 return Some(self.listed("row, then batch if large", reads));
             }
             PlanKind::Modify(modify) => match &modify.action {

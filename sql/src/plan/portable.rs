@@ -13,6 +13,7 @@ use crate::settings::ReadFrom;
 use crate::table::TableCodec;
 use crate::types::format::OutputFormat;
 use crate::{Oid, system};
+use rustc_hash::FxHashSet;
 use std::sync::Arc;
 
 /// `prosrc` of the functions of `system` that need no more than definitions, roles and settings.
@@ -79,7 +80,8 @@ impl<'c> Look<'c> {
         for entry in &query.ranges {
             match &entry.kind {
                 FromKind::Table(table) => self.table(table),
-                FromKind::Family(_) | FromKind::Virtual(_) | FromKind::Given(_) => self.passes = false,
+                FromKind::Family(table) => self.family(table.oid()),
+                FromKind::Virtual(_) | FromKind::Given(_) => self.passes = false,
                 FromKind::Subquery { .. }
                 | FromKind::Values(_)
                 | FromKind::Functions { .. }
@@ -89,6 +91,16 @@ impl<'c> Look<'c> {
             }
         }
         query.for_each_expr(&mut |expr| self.expr(expr));
+    }
+
+    fn family(&mut self, table: Oid) {
+        let known: FxHashSet<Oid> = self.tables.iter().map(|known| known.table.oid).collect();
+        for member in self.catalog.family(table).into_iter().filter(|member| !known.contains(&member.oid)) {
+            match TableCodec::of(self.catalog, member.oid) {
+                Ok(codec) if !self.catalog.is_temporary(member.schema) => self.tables.push(codec),
+                _ => self.passes = false,
+            }
+        }
     }
 
     /// The rows of a temporary table are in no log.

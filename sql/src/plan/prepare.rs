@@ -122,15 +122,16 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
     let plan = prepare(cx, &explain.statement, params)?;
     let mut types = ParamTypes::declared(params);
     let query = match (&plan.kind, &explain.statement.body) {
-        (PlanKind::Select(_) | PlanKind::Nested(_) | PlanKind::Modify(_), Body::Bindable(_)) => {
-            Some(match bind::bind(&mut cx.bind_context(&mut types), &explain.statement)? {
-                Bound::Query(mut query) => {
-                    pull_up(&mut query)?;
-                    query
-                }
-                Bound::Modify(modify) => modify.query,
-            })
-        }
+        (
+            PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
+            Body::Bindable(_),
+        ) => Some(match bind::bind(&mut cx.bind_context(&mut types), &explain.statement)? {
+            Bound::Query(mut query) => {
+                pull_up(&mut query)?;
+                query
+            }
+            Bound::Modify(modify) => modify.query,
+        }),
         _ => None,
     };
     let options = Options {

@@ -1,7 +1,7 @@
 //! What the planner expects of a table in FROM: from its statistics or, without them, from its bytes.
 
 use crate::Result;
-use crate::catalog::CatalogSnapshot;
+use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
 use crate::plan::{Access, TableRead};
@@ -21,6 +21,51 @@ pub(crate) struct TableSize {
     pub(crate) distinct: FxHashMap<i16, f64>,
     /// Columns of each unique key.
     pub(crate) keys: Vec<Vec<i16>>,
+}
+
+impl TableSize {
+    /// Adds a member to the size of a family, whose values are taken to be those of the others.
+    pub(crate) fn add_member(&mut self, member: &TableSize, named: &TableDescriptor, columns: &ColumnMap) {
+        self.all += member.all;
+        self.passing += member.passing;
+        for number in named.live_columns().map(|column| column.number) {
+            let Some(own) = columns.number(number).and_then(|own| member.distinct.get(&own)) else {
+                continue;
+            };
+            let is_key =
+                named.partitioned.iter().flat_map(|key| &key.columns).any(|part| part.column == number);
+            let all = self.distinct.entry(number).or_default();
+            // Not those of the partition key, nor those that hardly repeat.
+            *all = if is_key || *own > member.all / 2.0 { *all + own } else { all.max(*own) };
+        }
+    }
+
+    /// Ends the size of a family with what is known of it as a whole.
+    pub(crate) fn settle_family(
+        &mut self,
+        store: &StatisticsStore,
+        catalog: &CatalogSnapshot,
+        named: &TableDescriptor,
+    ) {
+        (self.all, self.passing) = (self.all.max(1.0), self.passing.max(1.0));
+        if named.partitioned.is_none() {
+            return;
+        }
+        self.keys = unique_keys(catalog, named);
+        let Some(statistics) = store.of(named) else { return };
+        for (number, distinct) in &mut self.distinct {
+            if let Some(known) = statistics.columns.get(number) {
+                *distinct = known.distinct_of(self.all).clamp(1.0, self.all);
+            }
+        }
+    }
+}
+
+fn unique_keys(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<i16>> {
+    let unique = catalog
+        .indexes_of(table.oid)
+        .filter(|index| index.is_valid() && index.unique && index.predicate.is_none());
+    unique.map(|index| index.columns.iter().map(|c| c.column).collect()).collect()
 }
 
 /// Shares for conditions that the statistics say nothing of, as PostgreSQL assumes them.
@@ -68,10 +113,7 @@ pub(crate) fn table_size(
         Access::Key(_) => 1.0,
         _ => rows_passing(store, view, &read.codec, conditions, eval)?,
     };
-    let unique = catalog
-        .indexes_of(table.oid)
-        .filter(|index| index.is_valid() && index.unique && index.predicate.is_none());
-    let keys: Vec<Vec<i16>> = unique.map(|index| index.columns.iter().map(|c| c.column).collect()).collect();
+    let keys = unique_keys(catalog, table);
     let mut distinct = FxHashMap::default();
     for column in table.live_columns() {
         let known = statistics.as_ref().and_then(|s| s.columns.get(&column.number));

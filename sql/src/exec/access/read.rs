@@ -135,6 +135,11 @@ impl Cursor {
         Some((self.block.key(at), self.block.row(at)))
     }
 
+    /// Whether the block in hand has a next row.
+    pub(crate) fn has_row(&self) -> bool {
+        self.at < self.block.len()
+    }
+
     /// The rows of the block in hand.
     pub(crate) fn block(&self) -> &KvBlock {
         &self.block

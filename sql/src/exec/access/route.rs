@@ -23,7 +23,11 @@ pub(crate) fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<b
     }
     match (cx.info.read_from, &plan.kind) {
         (ReadFrom::Follower, _) => Ok(true),
-        (ReadFrom::Any, PlanKind::Nested(nested)) if may_be_short(nested, &view, statistics)? => Ok(false),
+        (ReadFrom::Any, PlanKind::Nested(nested))
+            if may_be_short(nested, &plan.catalog, &view, statistics)? =>
+        {
+            Ok(false)
+        }
         (ReadFrom::Any, PlanKind::Nested(_) | PlanKind::Batch(_)) => {
             let rows = portable.tables.iter().map(|table| rows_of(statistics, &view, table));
             Ok(rows.sum::<Result<f64>>()? >= LARGE)

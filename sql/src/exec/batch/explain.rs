@@ -4,6 +4,7 @@
 //! DataFusion's projections, exchanges between threads and the two halves of an aggregate have no line of
 //! their own. Its names of columns (`c17`) are unique in a plan, so one table says what each stands for.
 
+mod family;
 mod names;
 
 use super::apply::ApplyExec;
@@ -15,7 +16,7 @@ use super::requests::serving;
 use super::scan::{KEPT, REMOVED, ScanExec};
 use super::unary::UnaryExec;
 use crate::Result;
-use crate::exec::access::ExecContext;
+use crate::exec::access::{ExecContext, members};
 use crate::ir::GivenSlot;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST};
 use crate::plan::{BatchPlan, Plan, PlanKind, Shown, scan};
@@ -72,6 +73,8 @@ pub(crate) async fn explain(
     }
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(&query)?;
+    let read = std::mem::take(&mut *env.session.members.lock());
+    members::enter(cx, &plan.catalog, &read).await?;
     let threads = lowerer.effort().threads();
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     let planning = begun.elapsed();
@@ -155,6 +158,9 @@ impl Printer<'_> {
 
     fn scan(&self, plan: &Arc<dyn ExecutionPlan>, exec: &ScanExec) -> Node {
         let details = exec.plan();
+        if let Some(family) = &details.family {
+            return self.family(plan, exec, family);
+        }
         let shown = Shown {
             read: &details.read,
             alias: &details.shown.alias,

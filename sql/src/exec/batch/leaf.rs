@@ -3,7 +3,7 @@
 
 use super::column::{ColumnBuilder, arrow_type};
 use super::env::QueryEnv;
-use super::scan::{ScanExec, ScanPlan};
+use super::scan::{Family, ScanExec, ScanPlan};
 use super::shared::{Shared, SharedPlan, WorkTable};
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
@@ -70,6 +70,8 @@ pub(super) enum Source {
 #[derive(Clone, Debug)]
 pub(super) struct TableSource {
     pub(super) read: Arc<TableRead>,
+    /// The tables that are read in its place.
+    pub(super) family: Option<Arc<Family>>,
     /// Positions in the table's row, one per column.
     pub(super) positions: Vec<usize>,
     /// Conditions over the columns, asked in their order.
@@ -109,6 +111,7 @@ impl TableSource {
         });
         let plan = ScanPlan {
             read: self.read.clone(),
+            family: self.family.clone(),
             positions: decoded.iter().map(|at| self.positions[*at]).collect(),
             filters: filters.collect::<DfResult<_>>()?,
             output: kept.iter().map(place).collect(),

@@ -10,11 +10,12 @@ use super::env::QueryEnv;
 use super::leaf::{BatchBuilder, PlanColumn};
 use super::lower::{Pins, Requery, RowSource};
 use super::physical::Planned;
+use crate::catalog::ColumnMap;
 use crate::exec::access::lock::Taken;
 use crate::ir::{CTID, ROW_KEY, TABLE_OID};
 use crate::resources::engine::Threads;
 use crate::resources::error::from_df;
-use crate::table::system_value;
+use crate::table::{TableCodec, system_value};
 use crate::types::Datum;
 use crate::{Result, txn_error};
 use bytes::Bytes;
@@ -45,9 +46,10 @@ impl LockRows {
     async fn locked(&self, env: &Arc<QueryEnv>, values: Vec<Datum>) -> Result<Option<Vec<Datum>>> {
         let mut changed: FxHashMap<usize, (Key, Bytes)> = FxHashMap::default();
         for (at, source) in self.sources.iter().enumerate() {
-            let (Some(lock), Some(table)) = (source.lock, &source.table) else { continue };
+            let (Some(lock), Some(named)) = (source.lock, &source.table) else { continue };
             let Some(key) = row_key(source, &values) else { continue };
-            match env.session.lock(table, key, lock).await? {
+            let table = stored_in(env, source, named, &values)?;
+            match env.session.lock(&table, key, lock).await? {
                 Taken::Same => {}
                 Taken::Gone => return Ok(None),
                 Taken::Changed(key, row) => drop(changed.insert(at, (key, row))),
@@ -71,7 +73,7 @@ impl LockRows {
         values: &[Datum],
         newest: Option<(Key, Bytes)>,
     ) -> Result<Option<FxHashMap<i16, Datum>>> {
-        let Some(table) = &source.table else {
+        let Some(named) = &source.table else {
             return Ok(Some(
                 source.columns.iter().map(|(number, at)| (*number, values[*at].clone())).collect(),
             ));
@@ -86,13 +88,12 @@ impl LockRows {
             }
         };
         let writer = env.writer(latest.as_ref().unwrap_or(&env.view), &key).await?;
+        let table = &*stored_in(env, source, named, values)?;
         let positions: Vec<usize> = table.table.live_columns().map(|c| c.number as usize - 1).collect();
         let mut decoded = vec![Datum::Null; table.width()];
         table.decode(&key, &row, &positions, &mut decoded)?;
-        let mut part: FxHashMap<i16, Datum> = positions
-            .into_iter()
-            .map(|at| (at as i16 + 1, std::mem::replace(&mut decoded[at], Datum::Null)))
-            .collect();
+        let shown = ColumnMap::between(&named.table, &table.table)?.up(&decoded);
+        let mut part: FxHashMap<i16, Datum> = (1..).zip(shown).collect();
         for number in TABLE_OID..=CTID {
             // Not every table has all of them: what a query asks for in vain it has heard of before.
             if let Ok(value) = system_value(table, number, &key, writer) {
@@ -122,6 +123,19 @@ fn row_key(source: &RowSource, values: &[Datum]) -> Option<Key> {
     match source.columns.first().map(|(_, at)| &values[*at]) {
         Some(Datum::Bytes(key)) => Some(Key::copy_from_slice(key)),
         _ => None,
+    }
+}
+
+/// The table that has the row: the one that is named, or a member of its family.
+fn stored_in(
+    env: &QueryEnv,
+    source: &RowSource,
+    named: &Arc<TableCodec>,
+    values: &[Datum],
+) -> Result<Arc<TableCodec>> {
+    match source.columns.get(1).map(|(_, at)| &values[*at]) {
+        Some(Datum::Oid(member)) => TableCodec::of(&env.catalog, *member),
+        _ => Ok(named.clone()),
     }
 }
 

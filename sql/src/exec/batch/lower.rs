@@ -1,6 +1,6 @@
 //! From the typed tree to a plan of DataFusion: columns named by id, every cast explicit.
 //!
-//! - `expr`: scalar expressions. `from`: FROM and WHERE; `lateral`: items that read others. `group`: aggregates
+//! - `expr`: scalar expressions. `from`: FROM and WHERE; `family`: partitions; `lateral`: items that read others. `group`: aggregates
 //!   and GROUP BY.
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `effort`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
@@ -14,6 +14,7 @@
 mod effects;
 mod effort;
 mod expr;
+mod family;
 mod fold;
 mod from;
 mod group;

@@ -7,9 +7,11 @@ use crate::exec::access::lock::{Taken, policy, take};
 use crate::expr::UserFunctions;
 use crate::ir::RowLock;
 use crate::node::SqlNode;
+use crate::plan::TableUse;
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task;
@@ -21,6 +23,8 @@ pub(super) struct SessionRequests {
     requests: mpsc::UnboundedSender<Request>,
     /// Whether calls of `nextval` are allowed: not in a read-only transaction.
     pub(super) writable: bool,
+    /// Members of families that the query was planned to read, and that the driver has not locked yet.
+    pub(super) members: Arc<Mutex<Vec<TableUse>>>,
     /// The driver's task: it cannot wait for itself.
     driver: Option<task::Id>,
 }
@@ -40,7 +44,10 @@ impl SessionRequests {
         writable: bool,
     ) -> (SessionRequests, mpsc::UnboundedReceiver<Request>) {
         let (requests, received) = mpsc::unbounded_channel();
-        (SessionRequests { node, requests, writable, driver: task::try_id() }, received)
+        (
+            SessionRequests { node, requests, writable, members: Arc::default(), driver: task::try_id() },
+            received,
+        )
     }
 
     pub(super) async fn lock(&self, table: &Arc<TableCodec>, key: Key, lock: RowLock) -> Result<Taken> {

@@ -9,7 +9,7 @@ use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
-use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::exec::access::{ExecContext, Progress, RowSink, members};
 use crate::plan::{BatchPlan, Plan};
 use crate::resources::engine::Batches;
 use crate::types::Datum;
@@ -94,8 +94,10 @@ async fn open(
     let engine = &node.engine;
     let mut query = relational.query.clone();
     serving(answer_first(&mut query, &env, engine), &mut requests, cx).await?;
-    let mut lowerer = Lowerer::new(env);
+    let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(&query)?;
+    let read = std::mem::take(&mut *env.session.members.lock());
+    members::enter(cx, &plan.catalog, &read).await?;
     // The query around a function may have the last turn that there is.
     let effort = lowerer.effort();
     let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };

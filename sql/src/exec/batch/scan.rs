@@ -2,8 +2,9 @@
 //!
 //! `input` gives the columns of the table's rows in batches; those of a large table come by `piece`: from blocks
 //! of rows (`decode`), or from what an earlier scan left in memory (`columns`). `run` passes the filters over
-//! them and gathers what is left into full batches.
+//! them and gathers what is left into full batches. One scan reads all members of a `family`.
 
+mod family;
 mod input;
 mod piece;
 mod run;
@@ -26,11 +27,12 @@ use datafusion::physical_plan::filter_pushdown::{
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream;
-use input::{Input, Pieces};
+use input::{Input, Shared};
 use run::Running;
 use std::fmt;
 use std::sync::Arc;
 
+pub(super) use family::{Counts, Family, Member};
 pub(super) use run::{KEPT, REMOVED};
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
@@ -40,6 +42,8 @@ const ONE_PARTITION: f64 = 50_000.0;
 #[derive(Clone, Debug)]
 pub(super) struct ScanPlan {
     pub(super) read: Arc<TableRead>,
+    /// The tables that are read in its place.
+    pub(super) family: Option<Arc<Family>>,
     /// Columns to decode, and their positions in the table.
     pub(super) columns: Vec<PlanColumn>,
     pub(super) positions: Vec<usize>,
@@ -58,10 +62,10 @@ pub(super) struct ScanExec {
     plan: Arc<ScanPlan>,
     env: Arc<QueryEnv>,
     partitions: usize,
-    /// The table is read in pieces, whose columns may be in memory.
-    by_pieces: bool,
+    /// There are so many rows that tables are read in pieces, whose columns may be in memory.
+    large: bool,
     /// What the partitions of one run share.
-    pieces: Arc<Pieces>,
+    shared: Arc<Shared>,
     properties: Arc<PlanProperties>,
     metrics: ExecutionPlanMetricsSet,
 }
@@ -69,10 +73,9 @@ pub(super) struct ScanExec {
 impl ScanExec {
     pub(super) fn new(plan: ScanPlan, env: Arc<QueryEnv>, partitions: usize) -> ScanExec {
         let plain = !shows_writers(&plan.positions, plan.read.codec.width());
-        let large = matches!(plan.read.access, Access::Rows(_)) && plan.size.all >= ONE_PARTITION && plain;
+        let rows = plan.family.as_ref().map_or(plan.size.all, |family| family.scanned);
+        let large = matches!(plan.read.access, Access::Rows(_)) && rows >= ONE_PARTITION && plain;
         let partitions = if large { partitions } else { 1 };
-        // A part of a table may be a few rows, read again and again by one thread.
-        let by_pieces = large && (partitions > 1 || plan.read.access.is_whole());
         let output: Vec<PlanColumn> = plan.output.iter().map(|at| plan.columns[*at].clone()).collect();
         let properties = PlanProperties::new(
             EquivalenceProperties::new(schema_of(&output)),
@@ -84,8 +87,8 @@ impl ScanExec {
             plan: Arc::new(plan),
             env,
             partitions,
-            by_pieces,
-            pieces: Arc::default(),
+            large,
+            shared: Arc::default(),
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
         }
@@ -151,8 +154,8 @@ impl ExecutionPlan for ScanExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let memory = context.memory_pool().clone();
-        let pieces = self.by_pieces.then(|| self.pieces.clone());
-        let input = Input::new(&self.plan, &self.env, pieces, memory);
+        let shared = self.is_parallel().then(|| self.shared.clone());
+        let input = Input::new(&self.plan, &self.env, self.large, shared, memory);
         let (rows, batch) = (self.schema(), context.session_config().batch_size());
         let running =
             Running::new(self.plan.clone(), self.env.clone(), input, rows, batch, &self.metrics, partition);

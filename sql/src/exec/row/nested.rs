@@ -1,20 +1,21 @@
 //! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
-//! FROM, `asked` answers subqueries, `group` collects aggregates, `number` numbers rows.
+//! FROM, `family` those with members, `asked` answers subqueries, `group` collects aggregates, `number` numbers rows.
 //!
 //! All rows are found before the first goes out. Once more than `MOST_ROWS`, `MOST_BYTES` or `MOST_LOOKS` had to be read
 //! nothing has happened that the batch executor could not do again, and it takes over.
 
 mod asked;
+mod family;
 mod group;
 mod number;
 mod source;
 
 use super::select::row_count;
-use crate::exec::access::{ExecContext, Progress, RowSink};
+use crate::exec::access::{ExecContext, Progress, RowSink, members};
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::pgcatalog::CatalogRows;
 use crate::plan::choose::{MOST_ROWS, large_reads};
-use crate::plan::{NestedPlan, NestedQuery, Plan, compare_keys, row_key};
+use crate::plan::{NestedPlan, NestedQuery, Plan, TableUse, compare_keys, row_key};
 use crate::statistics::Size;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -70,7 +71,7 @@ pub(crate) async fn run(
     if state.rows.is_none() {
         let (call, view) = (CallContext::new(cx.info, &plan.catalog), cx.txn.view(cx.node));
         let store = &cx.node.statistics;
-        let doubtful = large_reads(nested, &view, store)?;
+        let doubtful = large_reads(nested, &plan.catalog, &view, store)?;
         if !doubtful.iter().all(|table| store.tries.is_due(*table)) {
             return Ok(None);
         }
@@ -83,12 +84,17 @@ pub(crate) async fn run(
             looks: 0,
             memory: Memory::default(),
             catalogs: FxHashMap::default(),
+            members: vec![],
         };
         let mut first = params.to_vec();
         first.resize(nested.query.given, Datum::Null);
         match search.answer(&nested.query, first, u64::MAX).await {
             Ok(rows) => {
                 store.tries.report(&doubtful, Size::Small);
+                let mut read = search.members;
+                read.sort_unstable_by_key(|member| member.table);
+                read.dedup();
+                members::enter(cx, &plan.catalog, &read).await?;
                 state.rows = Some(rows.into_iter());
             }
             Err(Stop::TooMany) => {
@@ -132,6 +138,8 @@ struct Search<'s, 'c> {
     memory: Memory,
     /// System catalogs that were read.
     catalogs: FxHashMap<Oid, Arc<CatalogRows>>,
+    /// Members of families that were read.
+    members: Vec<TableUse>,
 }
 
 impl<'s> Search<'s, '_> {
@@ -155,7 +163,7 @@ impl<'s> Search<'s, '_> {
             let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
             let limit = row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.unwrap_or(u64::MAX);
             let most = limit.min(most);
-            let enough = if query.is_plain() { most.saturating_add(skip) } else { u64::MAX };
+            let enough = if query.is_plain() || query.is_led { most.saturating_add(skip) } else { u64::MAX };
             let mut rows = self.join(query, first.clone(), enough).await?;
             self.ask(&query.inner, &mut rows).await?;
             if let Some(plan) = &query.groups {

@@ -9,7 +9,7 @@ use crate::plan::{Access, Bound, Plan, SelectPlan, TableRead};
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
-use txn::{Key, Lookup};
+use txn::{Key, Lookup, ReadView};
 
 /// Rows between two looks at the cancel token.
 const CANCEL_EVERY: u64 = 256;
@@ -32,7 +32,7 @@ pub(crate) struct Running {
     /// `None`: no LIMIT.
     left: Option<u64>,
     /// Rows since the portal was last suspended: what the command tag counts.
-    sent: u64,
+    pub(super) sent: u64,
 }
 
 impl SelectState {
@@ -163,27 +163,39 @@ fn send_one(output: &[Datum], max_rows: Option<u64>, sink: &mut dyn RowSink) -> 
 }
 
 async fn open(select: &SelectPlan, eval: &EvalContext<'_>, cx: &mut ExecContext<'_>) -> Result<Running> {
-    let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
-    let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
-    let (cursor, width) = match &select.read {
-        Some(read) => {
-            let view = cx.txn.view(cx.node);
-            let mut cursor = Cursor::open(read, view, eval).await?;
-            if let Some(left) = left {
-                cursor.expect_rows(left.saturating_add(skip));
-            }
-            (Some(cursor), read.codec.width())
+    let mut running = Running::new(select, eval)?;
+    if let Some(read) = &select.read {
+        running.begin(read, cx.txn.view(cx.node), eval).await?;
+    }
+    Ok(running)
+}
+
+impl Running {
+    pub(super) fn new(select: &SelectPlan, eval: &EvalContext<'_>) -> Result<Running> {
+        let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
+        let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
+        let output = Vec::with_capacity(select.targets.len());
+        Ok(Running { cursor: None, values: vec![], output, skip, left, sent: 0 })
+    }
+
+    /// The next rows come from a table.
+    pub(super) async fn begin(
+        &mut self,
+        read: &TableRead,
+        view: ReadView,
+        eval: &EvalContext<'_>,
+    ) -> Result<()> {
+        let cursor = self.cursor.insert(Cursor::open(read, view, eval).await?);
+        if let Some(left) = self.left {
+            cursor.expect_rows(left.saturating_add(self.skip));
         }
-        None => (None, 0),
-    };
-    Ok(Running {
-        cursor,
-        values: vec![Datum::Null; width],
-        output: Vec::with_capacity(select.targets.len()),
-        skip,
-        left,
-        sent: 0,
-    })
+        self.values = vec![Datum::Null; read.codec.width()];
+        Ok(())
+    }
+
+    pub(super) fn has_enough(&self) -> bool {
+        self.left == Some(0)
+    }
 }
 
 /// The value of LIMIT or OFFSET; null means none.
@@ -225,7 +237,7 @@ async fn constant_row(
     Ok(Progress::Done(format!("SELECT {}", running.sent)))
 }
 
-async fn scan(
+pub(super) async fn scan(
     running: &mut Running,
     read: &TableRead,
     select: &SelectPlan,

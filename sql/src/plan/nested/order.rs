@@ -279,7 +279,9 @@ fn flatten(query: &mut Query) -> Option<Vec<Open>> {
     let (mut tables, mut conditions) = (vec![], vec![]);
     let all_fit = query.from.iter().all(|item| collect(item, &mut tables, &mut conditions));
     let is_read_here = |open: &Open| match query.ranges.get(open.range.0 as usize).map(|entry| &entry.kind) {
-        Some(FromKind::Table(descriptor)) => matches!(**descriptor, Descriptor::Table(_)),
+        Some(FromKind::Table(descriptor) | FromKind::Family(descriptor)) => {
+            matches!(**descriptor, Descriptor::Table(_))
+        }
         Some(
             FromKind::Virtual(_)
             | FromKind::Functions { .. }

@@ -8,8 +8,8 @@ use crate::expr::{Compiled, SetFunction, compile, table_function};
 use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, SortKey, rewrite};
 use crate::plan::access::{Access, TableRead};
 use crate::plan::catalog_read::{CatalogRead, expected, is_key};
-use crate::plan::conjuncts_of;
 use crate::plan::table_read::{Indexes, choose, reach, slot_of};
+use crate::plan::{FamilyRead, conjuncts_of};
 use crate::table::TableCodec;
 use crate::{Result, SqlError};
 use std::sync::Arc;
@@ -28,6 +28,7 @@ pub struct NestedTable {
 #[derive(Debug)]
 pub(crate) enum NestedSource {
     Stored(TableRead),
+    Family(Box<FamilyRead>),
     Catalog(CatalogRead),
     Functions {
         calls: Vec<SetFunction>,
@@ -53,6 +54,14 @@ impl NestedSource {
         match self {
             NestedSource::Stored(read) => Some(read),
             _ => None,
+        }
+    }
+
+    /// As `stored`, or the access that those of all partitions are like.
+    pub(crate) fn model(&self) -> Option<&TableRead> {
+        match self {
+            NestedSource::Family(family) => Some(&family.model).filter(|model| model.is_of_partitions()),
+            _ => self.stored(),
         }
     }
 }
@@ -101,7 +110,12 @@ impl Step {
 
     /// Of a stored table: whether rows come in the order asked for, and whether there is one at most.
     pub(super) fn stored_order(&self, catalog: &CatalogSnapshot) -> Result<Option<(bool, bool)>> {
-        let FromKind::Table(table) = &self.entry()?.kind else { return Ok(None) };
+        let table = match &self.entry()?.kind {
+            FromKind::Table(table) => table,
+            // See `NestedQuery::is_led`.
+            FromKind::Family(_) => return Ok(Some((true, false))),
+            _ => return Ok(None),
+        };
         let read = self.stored(&TableCodec::of(catalog, table.oid())?)?;
         Ok(Some((read.ordered, matches!(read.access, Access::Key(_)))))
     }
@@ -118,6 +132,12 @@ impl Step {
         Ok(Some(match &self.entry()?.kind {
             FromKind::Table(table) => {
                 NestedSource::Stored(self.stored(&TableCodec::of(catalog, table.oid())?)?)
+            }
+            FromKind::Family(table) => {
+                let Query { filter, order_by, .. } = &self.query;
+                let model = self.stored(&TableCodec::of(catalog, table.oid())?)?;
+                let family = FamilyRead::new(model, filter.as_ref(), order_by, self.limited, catalog)?;
+                NestedSource::Family(Box::new(family))
             }
             FromKind::Virtual(relation) => NestedSource::Catalog(self.catalog(*relation)?),
             FromKind::Functions { calls, ordinality } => NestedSource::Functions {
@@ -154,7 +174,7 @@ pub(super) fn rank(
     const TABLE: f64 = 1000.0;
     const FEW: f64 = 8.0;
     Ok(match &entry.kind {
-        FromKind::Table(table) => {
+        FromKind::Table(table) | FromKind::Family(table) => {
             let conditions: Vec<Expr> = conditions.iter().copied().cloned().collect();
             match reach(&TableCodec::of(catalog, table.oid())?, range, &conditions, Indexes::All)?.read.access
             {

@@ -237,7 +237,7 @@ impl Lowerer {
         let all: Vec<PlanColumn> =
             entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
         match &entry.kind {
-            FromKind::Table(descriptor) => {
+            FromKind::Table(descriptor) | FromKind::Family(descriptor) => {
                 let Some(sample) = query.samples.iter().find(|s| s.range == range) else {
                     return self.table(range, descriptor, filterable, query, cx);
                 };
@@ -248,7 +248,6 @@ impl Lowerer {
                 let rel = self.table(range, descriptor, filterable, query, cx)?;
                 self.sampled(rel, range, sample)
             }
-            FromKind::Family(_) => Err(SqlError::not_built("reading a table with those below it")),
             FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
             FromKind::Values(rows) => {
                 if rows.iter().flatten().any(has_subquery) {
@@ -394,7 +393,12 @@ impl Lowerer {
         let wanted = cx.wanted.get(&range).cloned().unwrap_or_default();
         let width = codec.width();
         let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
-        let Reached { read, bounds, rest } = self.reach(&codec, range, &taken)?;
+        let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
+        // Each member has an access of its own: all conditions are asked of what these give.
+        let Reached { read, bounds, rest } = match is_family {
+            true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
+            false => self.reach(&codec, range, &taken)?,
+        };
         let columns: Vec<PlanColumn> = positions
             .iter()
             .map(|at| {
@@ -408,12 +412,19 @@ impl Lowerer {
         }
         let (env, client) = (&self.env, self.client.clone());
         let eval = env.eval(&client);
-        let size = table_size(&env.session.node.statistics, &env.view, &env.catalog, &read, &taken, &eval)?;
-        if matches!(read.access, Access::Rows(_)) {
+        let (family, size) = match is_family {
+            true => self.family(&codec, range, &taken, query).map(|(family, size)| (Some(family), size))?,
+            false => {
+                let store = &env.session.node.statistics;
+                (None, table_size(store, &env.view, &env.catalog, &read, &taken, &eval)?)
+            }
+        };
+        if !is_family && matches!(read.access, Access::Rows(_)) {
             self.effort.scans(size.all as u64);
         }
         let source = Source::Table(TableSource {
             read: Arc::new(read),
+            family,
             positions,
             shown: Arc::new(ShownScan {
                 alias: query.ranges[range.0 as usize].alias.clone(),
@@ -429,7 +440,12 @@ impl Lowerer {
     }
 
     /// The way to a table's rows: not by an index that names a large part of them.
-    fn reach(&self, codec: &Arc<TableCodec>, range: FromIndex, conditions: &[Expr]) -> Result<Reached> {
+    pub(super) fn reach(
+        &self,
+        codec: &Arc<TableCodec>,
+        range: FromIndex,
+        conditions: &[Expr],
+    ) -> Result<Reached> {
         let reached = reach(codec, range, conditions, Indexes::All)?;
         if reached.read.access.index().is_none() {
             return Ok(reached);

@@ -5,7 +5,9 @@ use super::from::wanted_columns;
 use super::{Cte, Lowered, Lowerer};
 use crate::bind::system_column_type;
 use crate::exec::batch::env::QueryEnv;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, RowLock, Target};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, RowLock, TABLE_OID, Target,
+};
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
@@ -23,7 +25,7 @@ pub(in crate::exec::batch) type Pins = FxHashMap<FromIndex, Option<FxHashMap<i16
 #[derive(Debug)]
 pub(in crate::exec::batch) struct RowSource {
     pub(in crate::exec::batch) range: FromIndex,
-    /// Column number and position in the output. A table has its row's key only.
+    /// Column number and position in the output. A table has its row's key only, a family its member too.
     pub(in crate::exec::batch) columns: Vec<(i16, usize)>,
     pub(in crate::exec::batch) table: Option<Arc<TableCodec>>,
     pub(in crate::exec::batch) lock: Option<RowLock>,
@@ -53,7 +55,7 @@ pub(super) struct Marked {
 impl Lowerer {
     /// Adds to the output of a query that locks rows what tells their parts. `None`: it locks none.
     pub(super) fn mark_rows(&self, query: &mut Query) -> Result<Option<Marked>> {
-        let is_table = |range: FromIndex| matches!(query.ranges[range.0 as usize].kind, FromKind::Table(_));
+        let is_table = |range: FromIndex| query.ranges[range.0 as usize].kind.table().is_some();
         if !query.locking.iter().any(|lock| is_table(lock.range)) {
             return Ok(None);
         }
@@ -63,12 +65,14 @@ impl Lowerer {
         let mut wanted = wanted_columns(query)?;
         let mut sources = vec![];
         for range in ranges {
-            let table = match &query.ranges[range.0 as usize].kind {
-                FromKind::Table(descriptor) => Some(TableCodec::of(&self.env.catalog, descriptor.oid())?),
-                _ => None,
+            let kind = &query.ranges[range.0 as usize].kind;
+            let table =
+                kind.table().map(|table| TableCodec::of(&self.env.catalog, table.oid())).transpose()?;
+            let numbers = match kind {
+                FromKind::Table(_) => vec![ROW_KEY],
+                FromKind::Family(_) => vec![ROW_KEY, TABLE_OID],
+                _ => wanted.remove(&range).unwrap_or_default(),
             };
-            let numbers =
-                if table.is_some() { vec![ROW_KEY] } else { wanted.remove(&range).unwrap_or_default() };
             let mut columns = vec![];
             for number in numbers {
                 columns.push((number, query.targets.len()));

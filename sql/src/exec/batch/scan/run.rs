@@ -14,6 +14,7 @@ use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Name of the metric that counts rows which a scan's filters took away.
 pub(in crate::exec::batch) const REMOVED: &str = "rows_removed_by_filter";
@@ -87,6 +88,10 @@ impl Running {
         let batch = RecordBatch::try_new_with_options(self.decoded.clone(), columns, &options);
         let kept = batch.map_err(Into::into).and_then(|batch| self.filter(batch)).map_err(from_df)?;
         self.removed.add(rows - kept);
+        if let Some(member) = self.input.as_ref().and_then(Input::member) {
+            member.counts.passed.fetch_add(kept as u64, Ordering::Relaxed);
+            member.counts.removed.fetch_add((rows - kept) as u64, Ordering::Relaxed);
+        }
         Ok(())
     }
 

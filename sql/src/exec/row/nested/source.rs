@@ -25,12 +25,16 @@ impl Search<'_, '_> {
         let (Some(row), Some((many, others))) = (rows.first(), others.split_first()) else {
             return self.passing(query, rows).await;
         };
+        if let NestedSource::Family(family) = &many.source {
+            return Box::pin(self.led_by(query, (many, family), row, others, enough)).await;
+        }
         let Some(read) = many.source.stored() else {
             let rows = self.through(rows, std::slice::from_ref(many)).await?;
             let rows = self.through(rows, others).await?;
             return self.passing(query, rows).await;
         };
         // The table that gives the rows is read no further than is needed.
+        let enough = if query.is_led { u64::MAX } else { enough };
         let mut cursor = Cursor::open(read, self.view.clone(), &self.over(row)).await?;
         if enough < MOST_ROWS as u64 {
             cursor.expect_rows(enough);
@@ -51,7 +55,7 @@ impl Search<'_, '_> {
     }
 
     /// Joins rows with the next items, one after the other.
-    async fn through(&mut self, mut rows: Vec<Row>, tables: &[NestedTable]) -> Found<Vec<Row>> {
+    pub(super) async fn through(&mut self, mut rows: Vec<Row>, tables: &[NestedTable]) -> Found<Vec<Row>> {
         for table in tables {
             let mut joined = Vec::with_capacity(rows.len());
             for row in rows {
@@ -72,6 +76,7 @@ impl Search<'_, '_> {
     async fn matches(&mut self, table: &NestedTable, row: &Row, joined: &mut Vec<Row>) -> Found<()> {
         match &table.source {
             NestedSource::Stored(read) => self.stored(table, read, row, joined).await,
+            NestedSource::Family(family) => Box::pin(self.family(table, family, row, joined)).await,
             NestedSource::Catalog(read) => self.catalog(table, read, row, joined).await,
             NestedSource::Functions { calls, ordinality, filter } => {
                 for found in side_by_side(calls, *ordinality, &self.over(row), &[])? {
@@ -130,7 +135,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    async fn stored(
+    pub(super) async fn stored(
         &mut self,
         table: &NestedTable,
         read: &TableRead,
@@ -171,6 +176,26 @@ impl Search<'_, '_> {
         Ok(())
     }
 
+    /// The next rows of a cursor, `most` at most; `false`: it has no more.
+    pub(super) async fn take_some(
+        &mut self,
+        cursor: &mut Cursor,
+        table: (&NestedTable, &TableRead),
+        row: &Row,
+        most: u64,
+        joined: &mut Vec<Row>,
+    ) -> Result<bool> {
+        if !cursor.has_row() && !cursor.refill(&table.1.codec).await? {
+            return Ok(false);
+        }
+        for _ in 0..most {
+            let Some(found) = cursor.next_in_block() else { break };
+            self.rows += 1;
+            self.add_stored(table, row, found, joined)?;
+        }
+        Ok(true)
+    }
+
     fn add_stored(
         &mut self,
         (table, read): (&NestedTable, &TableRead),
@@ -182,12 +207,16 @@ impl Search<'_, '_> {
         let mut values = vec![Datum::Null; read.codec.width()];
         read.codec.decode(found.0, found.1, &read.wanted, &mut values)?;
         if passes(read, &self.over(row), &values)? {
-            joined.push(with(table, row, &values));
+            // A member of a family has the item's columns in places of its own.
+            let mut longer = Vec::with_capacity(row.len() + table.wanted.len());
+            longer.extend_from_slice(row);
+            longer.extend(read.wanted.iter().map(|at| values[*at].clone()));
+            joined.push(longer);
         }
         Ok(())
     }
 
-    async fn passing(&mut self, query: &NestedQuery, mut rows: Vec<Row>) -> Found<Vec<Row>> {
+    pub(super) async fn passing(&mut self, query: &NestedQuery, mut rows: Vec<Row>) -> Found<Vec<Row>> {
         if let Some(filter) = &query.filter {
             self.keep(filter, &mut rows)?;
         }
@@ -230,6 +259,6 @@ fn with(table: &NestedTable, row: &Row, found: &[Datum]) -> Row {
 }
 
 /// A row for which an optional item has none.
-fn without(row: &Row, table: &NestedTable) -> Row {
+pub(super) fn without(row: &Row, table: &NestedTable) -> Row {
     with(table, row, &[])
 }

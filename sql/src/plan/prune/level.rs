@@ -1,0 +1,219 @@
+//! The partitions of one table in which a test may hold.
+
+use super::clause::{Condition, Op, Test, bare};
+use super::scale::{Scaled, is_same_order, scaled};
+use super::slots::{Side, SlotSet, Slots};
+use crate::bind::same_over;
+use crate::catalog::{CatalogSnapshot, ColumnMap};
+use crate::expr::EvalContext;
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, SortKey};
+use crate::plan::family_read::in_member;
+use crate::table::{Bounds, IndexSource, KeyPart, KeyValues};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+use smallvec::{SmallVec, smallvec};
+use std::sync::Arc;
+
+/// A partitioned table of the family, as one condition sees it.
+#[derive(Debug)]
+pub(super) struct Level {
+    slots: Arc<Slots>,
+    /// From the table that the statement names to this one.
+    columns: ColumnMap,
+    /// By operand: the part of the key that it is.
+    parts: Vec<Option<usize>>,
+}
+
+/// What the tests beside one, under AND, say of a part of the key.
+#[derive(Clone, Debug)]
+enum Known {
+    Nothing,
+    Present,
+    /// It may be null.
+    Is(Datum),
+}
+
+impl Level {
+    pub(super) fn new(
+        catalog: &CatalogSnapshot,
+        named: Oid,
+        table: Oid,
+        condition: &Condition,
+    ) -> Result<Level> {
+        let find = |oid| catalog.table(oid).ok_or_else(|| SqlError::internal("a member that is not there"));
+        let columns = ColumnMap::between(find(named)?, find(table)?)?;
+        let mut level = Level { slots: Slots::of(catalog, table)?, columns, parts: vec![] };
+        let parts = condition.operands.iter().map(|operand| {
+            level.key().iter().position(|part| level.is(&operand.expr, operand.ty, condition.range, part))
+        });
+        level.parts = parts.collect();
+        Ok(level)
+    }
+
+    /// Whether the condition says anything of the key.
+    pub(super) fn is_asked(&self) -> bool {
+        self.parts.iter().any(Option::is_some)
+    }
+
+    pub(super) fn is_default(&self, partition: Oid) -> bool {
+        self.slots.partitions.default == Some(partition)
+    }
+
+    /// Whether the ranges lie in an order of rows, and if so, whether it descends.
+    pub(super) fn sorts(
+        &self,
+        order: &[SortKey],
+        condition: &Condition,
+        catalog: &CatalogSnapshot,
+    ) -> Option<bool> {
+        let descending = order.first()?.descending;
+        let fits = |(key, part): (&SortKey, &KeyPart)| {
+            let ty = catalog.base_type(key.expr.ty).oid;
+            key.descending == descending && self.is(bare(&key.expr), ty, condition.range, part)
+        };
+        let has_ranges = matches!(self.slots.partitions.bounds, Bounds::Range(_));
+        (has_ranges && order.iter().zip(self.key()).all(fits)).then_some(descending)
+    }
+
+    /// In the order of their bounds.
+    pub(super) fn partitions(&self, test: &Test, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
+        let known: SmallVec<[Known; 2]> = smallvec![Known::Nothing; self.key().len()];
+        Ok(self.slots.partitions_of(&self.slots_of(test, &known, eval)?))
+    }
+
+    fn key(&self) -> &[KeyPart] {
+        &self.slots.partitions.parts
+    }
+
+    /// Whether an expression over the named table, compared as a `ty`, is a part of the key.
+    fn is(&self, expr: &Expr, ty: Oid, range: FromIndex, part: &KeyPart) -> bool {
+        is_same_order(ty, part.ty.oid)
+            && match (&part.source, &expr.kind) {
+                (
+                    IndexSource::Column(at),
+                    ExprKind::Column(ColumnRef { levels_up: 0, range: own, column }),
+                ) => *own == range && self.columns.number(*column) == Some(*at as i16 + 1),
+                (IndexSource::Column(_), _) => false,
+                (IndexSource::Expression(stored), _) => in_member(expr, range, &self.columns)
+                    .is_ok_and(|own| same_over(&own, bare(&stored.bound), range)),
+            }
+    }
+
+    fn slots_of(&self, test: &Test, known: &[Known], eval: &EvalContext<'_>) -> Result<SlotSet> {
+        match test {
+            Test::Any(items) => {
+                let sets = items.iter().map(|item| self.slots_of(item, known, eval));
+                sets.collect::<Result<Vec<_>>>().map(SlotSet::union)
+            }
+            Test::All(items) => {
+                let mut known: SmallVec<[Known; 2]> = known.into();
+                if known.len() > 1 {
+                    self.learn(test, &mut known, eval);
+                }
+                let narrowed = |set: SlotSet, item| Ok(set.common(&self.slots_of(item, &known, eval)?));
+                items.iter().try_fold(self.slots.all(), narrowed)
+            }
+            Test::Null { operand, is_null } => match (self.parts[*operand], is_null) {
+                (None, _) => Ok(self.slots.all()),
+                (Some(part), true) => self.equal(part, Datum::Null, known),
+                (Some(part), false) => Ok(self.present(part, known)),
+            },
+            Test::Compare { operand, op, value, ty } => {
+                let Some(part) = self.parts[*operand] else { return Ok(self.slots.all()) };
+                match (scaled(value, *ty, self.key()[part].ty.oid, eval), op) {
+                    (Some(Scaled::Exact(value)), Op::Eq) => self.equal(part, value, known),
+                    (Some(value), _) => Ok(self.compared(part, *op, value, known)),
+                    (None, _) => Ok(self.present(part, known)),
+                }
+            }
+        }
+    }
+
+    /// Notes what a test says of single parts.
+    fn learn(&self, test: &Test, known: &mut [Known], eval: &EvalContext<'_>) {
+        let (operand, new) = match test {
+            Test::All(items) => return items.iter().for_each(|item| self.learn(item, known, eval)),
+            Test::Any(_) => return,
+            Test::Null { operand, is_null: true } => (operand, Known::Is(Datum::Null)),
+            Test::Compare { operand, op: Op::Eq, value, ty } => {
+                match self.parts[*operand].and_then(|part| scaled(value, *ty, self.key()[part].ty.oid, eval))
+                {
+                    Some(Scaled::Exact(value)) => (operand, Known::Is(value)),
+                    _ => (operand, Known::Present),
+                }
+            }
+            Test::Null { operand, .. } | Test::Compare { operand, .. } => (operand, Known::Present),
+        };
+        if let Some(part) = self.parts[*operand]
+            && !matches!(known[part], Known::Is(_))
+        {
+            known[part] = new;
+        }
+    }
+
+    fn is_hashed(&self) -> bool {
+        matches!(self.slots.partitions.bounds, Bounds::Hash { .. })
+    }
+
+    /// Where a part has a value, or is null.
+    fn equal(&self, part: usize, value: Datum, known: &[Known]) -> Result<SlotSet> {
+        let of = |(at, known): (usize, &Known)| match known {
+            _ if at == part => Some(value.clone()),
+            Known::Is(value) => Some(value.clone()),
+            Known::Nothing | Known::Present => None,
+        };
+        let key: KeyValues = known.iter().enumerate().map_while(of).collect();
+        Ok(match self.is_hashed() {
+            true if key.len() == known.len() => self.slots.hashed(&key)?,
+            true => self.slots.all(),
+            false if value.is_null() || key.iter().any(Datum::is_null) => self.slots.null(),
+            false => self.or_null(self.slots.between((&key, Side::Before), (&key, Side::After)), part, known),
+        })
+    }
+
+    /// Where a part is not null.
+    fn present(&self, part: usize, known: &[Known]) -> SlotSet {
+        match self.is_hashed() {
+            true => self.slots.all(),
+            false => self.or_null(self.slots.between((&[], Side::Before), (&[], Side::After)), part, known),
+        }
+    }
+
+    /// A comparison narrows as far as the parts before its own have values.
+    fn compared(&self, part: usize, op: Op, value: Scaled, known: &[Known]) -> SlotSet {
+        let of = |known: &Known| match known {
+            Known::Is(value) if !value.is_null() => Some(value.clone()),
+            _ => None,
+        };
+        let before: KeyValues = known[..part].iter().map_while(of).collect();
+        if self.is_hashed() || before.len() < part {
+            return self.present(part, known);
+        }
+        let key = |value: Datum| before.iter().cloned().chain([value]).collect::<KeyValues>();
+        let (low, high, takes_ends) = match value {
+            Scaled::Exact(value) => (key(value.clone()), key(value), op.takes(std::cmp::Ordering::Equal)),
+            Scaled::Between(low, high) => (key(low), key(high), true),
+        };
+        let (from, to) = if takes_ends { (Side::Before, Side::After) } else { (Side::After, Side::Before) };
+        let below = || self.slots.between((&before, Side::Before), (&high, to));
+        let above = || self.slots.between((&low, from), (&before, Side::After));
+        let set = match op {
+            Op::Lt | Op::Le => below(),
+            Op::Gt | Op::Ge => above(),
+            Op::Eq => below().common(&above()),
+            Op::Ne => SlotSet::union([below(), above()]),
+        };
+        self.or_null(set, part, known)
+    }
+
+    /// A key in which `part` has a value has no range all the same, if another part is null.
+    fn or_null(&self, set: SlotSet, part: usize, known: &[Known]) -> SlotSet {
+        let may_be_null = |(at, known): (usize, &Known)| {
+            at != part && matches!(known, Known::Nothing | Known::Is(Datum::Null))
+        };
+        match known.iter().enumerate().any(may_be_null) {
+            true => SlotSet::union([set, self.slots.null()]),
+            false => set,
+        }
+    }
+}
