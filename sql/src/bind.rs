@@ -11,7 +11,7 @@
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
 //! - `select`, `with`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
-//!   whole statements; `stored`: those of views, and `updatable`: changes through one; `subfield`: changes of a column's
+//!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
 //!   fields; `security`: policies.
 //!
 //! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels
@@ -53,6 +53,7 @@ mod subquery;
 mod suggest;
 mod support;
 mod table_function;
+mod through;
 mod typename;
 mod updatable;
 mod user_call;
@@ -72,11 +73,11 @@ pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::{not_assigned, system_column_type};
-pub(crate) use security::{bind_policy, names_in_policy};
+pub(crate) use security::{bind_policy, names_in_policy, refuse_silence};
 pub(crate) use stored::bind_view_shown;
 pub use stored::{bind_stored, bind_stored_again};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
-pub(crate) use updatable::shown_columns;
+pub(crate) use updatable::Layer;
 pub(crate) use user_call::{concrete_function, runs_statements};
 pub(crate) use volatility::{changes, may_change};
 pub(crate) use walk::same_over;
@@ -509,10 +510,6 @@ struct Binder<'a> {
     names: Naming<'a>,
     /// The tree is for its text alone: calls have the arguments that were written.
     as_written: bool,
-    /// The condition of the view through which rows are changed, over its table as range 0.
-    view_filter: Option<Expr>,
-    /// Numbers of the table's columns as the changed view shows them, until the table becomes a range.
-    view_order: Vec<i16>,
     /// Whose row security counts: that of the session's role, or of a view's owner.
     role: Oid,
     /// The tables whose policies are being bound, and the views whose queries are.
@@ -539,8 +536,6 @@ impl<'a> Binder<'a> {
             working_in: None,
             names: Naming::Current,
             as_written: false,
-            view_filter: None,
-            view_order: vec![],
             role: session.role,
             guarded: Vec::new(),
             bodies: inline::Bodies::default(),

@@ -163,6 +163,13 @@ impl CatalogSnapshot {
         }
     }
 
+    pub fn view(&self, oid: Oid) -> Option<&ViewDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::View(view) => Some(view),
+            _ => None,
+        }
+    }
+
     pub fn index(&self, oid: Oid) -> Option<&IndexDescriptor> {
         match self.get(oid).map(|d| &**d) {
             Some(Descriptor::Index(index)) => Some(index),

@@ -15,7 +15,8 @@ mod walk;
 
 use crate::Oid;
 use crate::types::{Datum, TypeRef};
-use crate::words::LockStrength;
+use crate::words::{LockStrength, Privileges};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -393,12 +394,12 @@ pub struct Query {
     pub locking: Vec<RowLock>,
     /// TABLESAMPLE on tables of FROM.
     pub samples: Vec<Sample>,
-    /// The view whose definition this is: its relations are read with the rights of the view's owner.
+    /// The view whose definition this is, or a subquery of: its relations are read with the view's rights.
     pub view: Option<Arc<crate::catalog::Descriptor>>,
     /// It stands for the call of a function: its relations are read with the rights of who runs the statement, inside of a
     /// view too.
     pub of_function: bool,
-    /// The rows that row security allows: no condition from outside may see others.
+    /// The rows that row security allows, or a view with `security_barrier`: no condition from outside may see others.
     pub secured: bool,
 }
 
@@ -589,6 +590,7 @@ pub enum JoinKind {
 /// INSERT, UPDATE, DELETE or MERGE. The target table is range 0 of `query`.
 #[derive(Clone, Debug)]
 pub struct Modify {
+    /// A table, or a view whose triggers run in place of the changes.
     pub table: Arc<crate::catalog::Descriptor>,
     pub kind: ModifyKind,
     /// UPDATE/DELETE/MERGE: FROM/USING and WHERE over the target (range 0) and the rest; `targets` empty.
@@ -596,24 +598,49 @@ pub struct Modify {
     pub query: Query,
     /// RETURNING over range 0.
     pub returning: Vec<Target>,
-    /// What policies ask of new rows.
+    /// What policies and the check options of views ask of rows.
     pub row_checks: Vec<RowCheck>,
+    /// Where views or policies have added to the statement: what is asked of the relation that it names, then of each
+    /// beneath that. Empty: the statement tells.
+    pub uses: Vec<TargetUse>,
     /// WHERE CURRENT OF: the row of that cursor, if it meets what else the query's condition asks.
     pub current_of: Option<String>,
 }
 
-/// A condition over range 0 that a new row has to meet.
+/// The privileges that a role needs on a relation whose rows are changed, and the columns that they are for.
+#[derive(Clone, Debug)]
+pub struct TargetUse {
+    pub relation: Arc<crate::catalog::Descriptor>,
+    pub role: Oid,
+    pub privileges: Privileges,
+    pub read: BTreeSet<i16>,
+    pub inserted: BTreeSet<i16>,
+    pub updated: BTreeSet<i16>,
+}
+
+/// A condition over range 0 that a row has to meet.
 #[derive(Clone, Debug)]
 pub struct RowCheck {
-    pub rule: RowRule,
+    pub row: CheckedRow,
+    /// The view, or the restrictive policy; `None`: the permissive ones together.
+    pub name: Option<String>,
     pub condition: Expr,
 }
 
-/// Who asks something of new rows.
-#[derive(Clone, Debug)]
-pub enum RowRule {
-    /// The restrictive policy of that name; `None`: the permissive ones together.
-    Policy(Option<String>),
+/// Which row a check looks at. The last is for views, the others are for policies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckedRow {
+    /// A row that is about to be inserted.
+    Inserted,
+    /// What an update is about to make of a row.
+    Updated,
+    /// The row that ON CONFLICT is about to update, as it is.
+    Conflicting,
+    /// The row that MERGE is about to update, as it is.
+    MatchedToUpdate,
+    MatchedToDelete,
+    /// A row that has been inserted or updated.
+    Written,
 }
 
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
-//! - `privilege`: who may do what; `deparse`, `expression` and `query`: definitions as SQL text.
+//! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
 
 mod activity;
 mod aggregate;
@@ -46,6 +46,7 @@ pub(crate) mod source;
 mod statistics;
 pub(crate) mod trigger;
 pub(crate) mod types;
+pub(crate) mod updatable;
 pub(crate) mod views;
 
 #[cfg(test)]
@@ -58,7 +59,7 @@ pub(crate) use index::{class_for, class_of, class_shown, operator_family};
 pub use kept::CatalogShelf;
 pub(crate) use kept::{CatalogRows, KeyValues};
 pub(crate) use partition::range_end;
-pub(super) use views::{bound_view, builtin_index_definition, updatable, view_definition};
+pub(super) use views::{bound_view, builtin_index_definition, view_definition};
 
 use crate::Oid;
 use crate::bind::Names;

@@ -59,7 +59,7 @@ pub(crate) use modify::{
 };
 pub use modify::{
     ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeStep,
-    MergeStepAction, ModifyAction, ModifyPlan, RowExprs, TargetQuery, TargetRows, TriggerPlan,
+    MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, TargetQuery, TargetRows, TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub(crate) use nested::NestedSource;

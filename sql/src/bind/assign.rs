@@ -114,14 +114,8 @@ impl Binder<'_> {
         value: &ast::Expr,
     ) -> Result<(i16, Expr)> {
         let column = self.assigned_column(table, name)?;
-        if !is_default(value) && (column.generated.is_some() || column.identity == Some(Identity::Always)) {
-            let detail = if column.generated.is_some() {
-                format!("Column \"{}\" is a generated column.", column.name)
-            } else {
-                format!("Column \"{}\" is an identity column defined as GENERATED ALWAYS.", column.name)
-            };
-            let message = format!("column \"{}\" can only be updated to DEFAULT", column.name);
-            return Err(SqlError::new(SqlState::GENERATED_ALWAYS, message).with_detail(detail));
+        if !is_default(value) {
+            refuse_update(column)?;
         }
         Ok((column.number, self.assigned_value(Clause::Update, value, column)?))
     }
@@ -148,6 +142,19 @@ impl Binder<'_> {
         let expr = self.expr_in(clause, tree)?;
         self.assign(expr, column.ty, Some(&column.name))
     }
+}
+
+/// 428C9 for a column that takes nothing but DEFAULT.
+pub(super) fn refuse_update(column: &Column) -> Result<()> {
+    let detail = if column.generated.is_some() {
+        format!("Column \"{}\" is a generated column.", column.name)
+    } else if column.identity == Some(Identity::Always) {
+        format!("Column \"{}\" is an identity column defined as GENERATED ALWAYS.", column.name)
+    } else {
+        return Ok(());
+    };
+    let message = format!("column \"{}\" can only be updated to DEFAULT", column.name);
+    Err(SqlError::new(SqlState::GENERATED_ALWAYS, message).with_detail(detail))
 }
 
 fn assigned_twice(name: &ast::ObjectName) -> SqlError {

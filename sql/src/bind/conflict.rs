@@ -5,7 +5,7 @@ use super::scope::Clause;
 use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
-use crate::ir::{ConflictAction, Expr, FromEntry, FromIndex, FromKind, OnConflict};
+use crate::ir::{ColumnRef, ConflictAction, Expr, ExprKind, FromEntry, FromIndex, FromKind, OnConflict};
 use crate::parse::lexer::offset_of;
 use crate::parse::{ConflictElement, conflict_element};
 use crate::types::TypeRef;
@@ -14,16 +14,32 @@ use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// What the target of ON CONFLICT says of an index, over range 0.
+pub(super) struct Inference {
+    pub(super) keys: Vec<Expr>,
+    pub(super) condition: Option<Expr>,
+}
+
 impl Binder<'_> {
+    /// A view has no indexes: the clause comes without its arbiter then, and with what to find that by.
     pub(super) fn on_conflict(
         &mut self,
         descriptor: &Arc<Descriptor>,
         table: &TableDescriptor,
         conflict: &ast::OnConflict,
-    ) -> Result<OnConflict> {
+    ) -> Result<(OnConflict, Option<Inference>)> {
+        let mut open = None;
         let arbiter = match &conflict.conflict_target {
             None => None,
-            Some(ConflictTarget::Columns(names)) => Some(self.arbiter(table, names)?),
+            Some(ConflictTarget::Columns(names)) => {
+                let inference = self.inference(table, names)?;
+                if self.catalog.view(table.oid).is_some() {
+                    open = Some(inference);
+                    None
+                } else {
+                    Some(self.arbiter(table, &inference)?)
+                }
+            }
             Some(ConflictTarget::OnConstraint(name)) => {
                 let ident = name.0.last().and_then(|p| p.as_ident()).map_or("", |i| i.value.as_str());
                 let found = self
@@ -45,7 +61,7 @@ impl Binder<'_> {
         let action = match &conflict.action {
             OnConflictAction::DoNothing => ConflictAction::Nothing,
             OnConflictAction::DoUpdate(update) => {
-                if arbiter.is_none() {
+                if conflict.conflict_target.is_none() {
                     return Err(SqlError::new(
                         SqlState::SYNTAX_ERROR,
                         "ON CONFLICT DO UPDATE requires inference specification or constraint name",
@@ -70,13 +86,11 @@ impl Binder<'_> {
                 ConflictAction::Update { set, filter }
             }
         };
-        Ok(OnConflict { arbiter, action })
+        Ok((OnConflict { arbiter, action }, open))
     }
 
-    /// The unique index over exactly these columns and expressions. A partial one fits when the target's
-    /// own condition guarantees its predicate.
-    fn arbiter(&mut self, table: &TableDescriptor, target: &[ast::Ident]) -> Result<Oid> {
-        let (mut columns, mut expressions, mut condition) = (vec![], vec![], None);
+    fn inference(&mut self, table: &TableDescriptor, target: &[ast::Ident]) -> Result<Inference> {
+        let (mut keys, mut condition) = (vec![], None);
         for element in target {
             // An element's text is read on its own: what is wrong in it is told where it begins.
             let here = |error: SqlError| place(error.unplaced(), offset_of(element.span));
@@ -86,16 +100,31 @@ impl Binder<'_> {
                         let message = format!("column \"{}\" does not exist", name.value);
                         place(SqlError::new(SqlState::UNDEFINED_COLUMN, message), offset_of(name.span))
                     })?;
-                    columns.push(column.number);
+                    let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
+                    keys.push(Expr::new(ExprKind::Column(own), self.base_type(column.ty)));
                 }
                 ConflictElement::Expression(text) => {
                     let tree = crate::parse::expression(text).map_err(here)?;
-                    expressions.push(self.expr_in(Clause::Default, &tree).map_err(here)?);
+                    keys.push(self.expr_in(Clause::Default, &tree).map_err(here)?);
                 }
                 ConflictElement::Predicate(text) => {
                     let tree = crate::parse::expression(text).map_err(here)?;
                     condition = Some(self.condition(Clause::Where, "WHERE", &tree).map_err(here)?);
                 }
+            }
+        }
+        Ok(Inference { keys, condition })
+    }
+
+    /// The unique index over exactly these columns and expressions. A partial one fits when the target's
+    /// own condition guarantees its predicate.
+    pub(super) fn arbiter(&self, table: &TableDescriptor, inference: &Inference) -> Result<Oid> {
+        let Inference { keys, condition } = inference;
+        let (mut columns, mut expressions) = (vec![], vec![]);
+        for key in keys {
+            match &key.kind {
+                ExprKind::Column(own) if own.column > 0 => columns.push(own.column),
+                _ => expressions.push(key.clone()),
             }
         }
         columns.sort_unstable();

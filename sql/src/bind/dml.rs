@@ -4,6 +4,7 @@
 use super::Binder;
 use super::assign::named_column;
 use super::coerce::place;
+use super::conflict::Inference;
 use super::scope::Clause;
 use super::subfield::is_field;
 use super::updatable::Command;
@@ -38,18 +39,18 @@ impl Binder<'_> {
             Statement::Merge(merge) => self.merge(merge),
             _ => Err(SqlError::not_built("this statement")),
         });
-        let mut query = self.pop_level();
+        let query = self.pop_level();
         self.clause = around;
-        let parts = outcome?;
-        let row_checks = self.secure(&mut query, &parts)?;
-        // Binding may have seen the table as a view shows it: that is what privileges are asked of.
-        let table = self.catalog.get(parts.table.oid()).cloned().unwrap_or_else(|| parts.table.clone());
-        query.view = Some(parts.table).filter(|seen| !Arc::ptr_eq(seen, &table));
-        let (kind, returning, current_of) = (parts.kind, parts.returning, parts.current_of);
-        Ok(Modify { table, kind, query, returning, row_checks, current_of })
+        let Parts { table, kind, returning, current_of, inference } = outcome?;
+        let table = self.catalog.get(table.oid()).cloned().unwrap_or(table);
+        let mut modify =
+            Modify { table, kind, query, returning, row_checks: vec![], uses: vec![], current_of };
+        let view = self.through_views(&mut modify, inference)?;
+        self.secure(&mut modify, view.as_ref())?;
+        Ok(modify)
     }
 
-    /// The table to change; behind a view, the view's table under the view's names.
+    /// The table to change, or a view in the shape of one.
     pub(super) fn target_table(
         &mut self,
         name: &ast::ObjectName,
@@ -57,18 +58,22 @@ impl Binder<'_> {
     ) -> Result<Arc<Descriptor>> {
         let descriptor = self.relation(name)?;
         let at = name.0.first().and_then(|part| part.as_ident()).and_then(|p| offset_of(p.span));
+        let unmergeable = |kind: &str| {
+            let message = format!("cannot execute MERGE on relation \"{}\"", descriptor.name());
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                .with_detail(format!("This operation is not supported for {kind}.")))
+        };
         match &*descriptor {
+            Descriptor::Table(table) if table.materialized.is_some() && command == Command::Merge => {
+                unmergeable("materialized views")
+            }
             Descriptor::Table(table) if table.materialized.is_some() => Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
             Descriptor::Table(_) => Ok(descriptor),
-            Descriptor::View(view) if command == Command::Merge => {
-                let message = format!("cannot execute MERGE on relation \"{}\"", view.name);
-                Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-                    .with_detail("This operation is not supported for views."))
-            }
-            Descriptor::View(view) => self.table_behind(view, command),
+            Descriptor::View(_) if command == Command::Merge => unmergeable("views"),
+            Descriptor::View(view) => Ok(Arc::new(Descriptor::Table(view.as_table()))),
             Descriptor::Composite(ty) => {
                 let message = format!("\"{}\" is a composite type", ty.name);
                 Err(place(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message), at))
@@ -99,14 +104,17 @@ impl Binder<'_> {
         };
         self.check_generated(table, &columns, &source, overriding)?;
         self.add_table(&descriptor, alias, true)?;
-        let on_conflict = match &insert.on {
-            None => None,
-            Some(OnInsert::OnConflict(conflict)) => Some(self.on_conflict(&descriptor, table, conflict)?),
+        let (on_conflict, inference) = match &insert.on {
+            None => (None, None),
+            Some(OnInsert::OnConflict(conflict)) => {
+                let (on_conflict, inference) = self.on_conflict(&descriptor, table, conflict)?;
+                (Some(on_conflict), inference)
+            }
             Some(_) => return Err(SqlError::not_built("this form of ON")),
         };
         let returning = self.returning(insert.returning.as_deref())?;
         let kind = ModifyKind::Insert { columns, source, on_conflict, overriding };
-        Ok(Parts { table: descriptor, kind, returning, current_of: None })
+        Ok(Parts { table: descriptor, kind, returning, current_of: None, inference })
     }
 
     pub(super) fn insert_columns<'t>(
@@ -115,9 +123,7 @@ impl Binder<'_> {
         names: &[ast::ObjectName],
     ) -> Result<Vec<&'t Column>> {
         if names.is_empty() {
-            let mut columns: Vec<&Column> = table.live_columns().collect();
-            self.order_as_viewed(&mut columns, |column| column.number);
-            return Ok(columns);
+            return Ok(table.live_columns().collect());
         }
         let mut columns: Vec<&Column> = Vec::with_capacity(names.len());
         for name in names {
@@ -260,7 +266,13 @@ impl Binder<'_> {
         let set = self.assignments(table, &update.assignments)?;
         let current_of = self.filter(update.selection.as_ref())?;
         let returning = self.returning(update.returning.as_deref())?;
-        Ok(Parts { table: descriptor.clone(), kind: ModifyKind::Update { set }, returning, current_of })
+        Ok(Parts {
+            table: descriptor.clone(),
+            kind: ModifyKind::Update { set },
+            returning,
+            current_of,
+            inference: None,
+        })
     }
 
     fn delete(&mut self, delete: &ast::Delete) -> Result<Parts> {
@@ -274,7 +286,7 @@ impl Binder<'_> {
         }
         let current_of = self.filter(delete.selection.as_ref())?;
         let returning = self.returning(delete.returning.as_deref())?;
-        Ok(Parts { table: descriptor, kind: ModifyKind::Delete, returning, current_of })
+        Ok(Parts { table: descriptor, kind: ModifyKind::Delete, returning, current_of, inference: None })
     }
 
     /// The target of UPDATE or DELETE as range 0.
@@ -311,7 +323,6 @@ impl Binder<'_> {
             let filter = self.condition(Clause::Where, "WHERE", tree)?;
             self.level().query.filter = Some(filter);
         }
-        self.add_view_filter();
         Ok(cursor.map(str::to_owned))
     }
 
@@ -337,6 +348,8 @@ pub(super) struct Parts {
     pub(super) kind: ModifyKind,
     pub(super) returning: Vec<Target>,
     pub(super) current_of: Option<String>,
+    /// The target of ON CONFLICT of a view: its index is one of the table beneath.
+    pub(super) inference: Option<Inference>,
 }
 
 /// The columns that an INSERT names, and its OVERRIDING clause.

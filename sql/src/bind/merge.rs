@@ -43,6 +43,7 @@ impl Binder<'_> {
             kind: ModifyKind::Merge(clauses),
             returning: Vec::new(),
             current_of: None,
+            inference: None,
         })
     }
 

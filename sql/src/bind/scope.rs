@@ -230,13 +230,13 @@ impl Binder<'_> {
         let Descriptor::Table(table) = &**descriptor else {
             return Err(SqlError::internal("not a table"));
         };
-        let mut columns = self.table_columns("", table);
-        self.order_as_viewed(&mut columns, |column| column.number);
-        self.view_order.clear();
+        let columns = self.table_columns("", table);
+        let is_view = self.catalog.view(table.oid).is_some();
         let entry = FromEntry { kind: FromKind::Table(descriptor.clone()), alias, columns };
         let range = self.add_range(entry, Some(descriptor.clone()));
         if let Some(item) = self.level().items.last_mut() {
             item.columns_visible = visible;
+            item.has_system_columns = !is_view;
         }
         Ok(range)
     }

@@ -3,20 +3,21 @@
 //! Who is subject to them reads the table through a query that keeps only the rows they allow; what such a role
 //! writes is checked against them. Owners and superusers are not, unless the table forces it on its owner.
 
-use super::dml::Parts;
 use super::scope::Clause;
 use super::stored::Naming;
-use super::{BindContext, Binder, ParamTypes, conjuncts_of, runs_statements};
+use super::updatable::target_column;
+use super::{BindContext, Binder, ParamTypes, conjuncts_of};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
-    ColumnRef, ConflictAction, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
-    ModifyKind, Query, RowCheck, RowRule, Target, rewrite,
+    CheckedRow, ColumnRef, ConflictAction, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem,
+    FromKind, Modify, ModifyKind, Query, RowCheck, Target, rewrite,
 };
 use crate::privilege::is_subject;
 use crate::privilege::member::has_rights_of;
+use crate::privilege::need::target_use;
 use crate::types::{Datum, TypeRef};
-use crate::words::PolicyCommand;
+use crate::words::{PolicyCommand, Privileges};
 use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -91,156 +92,192 @@ impl Binder<'_> {
         all.into_iter().partition(|policy| policy.permissive)
     }
 
-    fn policy_condition(&self, table: &TableDescriptor, policy: Option<PolicyCondition<'_>>) -> Result<Expr> {
-        match policy {
-            Some(policy) => condition(self.catalog, self.session, self.role, &self.guarded, table, policy),
-            None => Ok(truth(true)),
+    /// The conditions that a row has to meet, each with the policy that errors name: first that of one permissive policy,
+    /// then those of all restrictive ones. A policy without the condition that `pick` looks for has no say.
+    fn conditions(
+        &self,
+        table: &TableDescriptor,
+        command: PolicyCommand,
+        pick: Pick,
+    ) -> Result<Vec<(Option<String>, Expr)>> {
+        let (permissive, restrictive) = self.policies(table, command);
+        let bound = |policy| condition(self.catalog, self.session, self.role, &self.guarded, table, policy);
+        let any = permissive.into_iter().filter_map(pick).map(bound).collect::<Result<Vec<_>>>()?;
+        if any.is_empty() {
+            return Ok(vec![(None, truth(false))]);
         }
+        let mut all = vec![(None, one_of(any))];
+        for policy in restrictive {
+            if let Some(condition) = pick(policy) {
+                all.push((Some(policy.name.clone()), bound(condition)?));
+            }
+        }
+        Ok(all)
     }
 
-    /// What existing rows have to meet: one permissive policy and all restrictive ones.
+    /// What existing rows have to meet: all restrictive policies and one permissive.
     fn visible(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<Expr>> {
-        let (permissive, restrictive) = self.policies(table, command);
-        let using = |policy: &&Policy| self.policy_condition(table, policy.using());
-        let any = permissive.iter().map(using).collect::<Result<Vec<_>>>()?;
-        let mut all = restrictive.iter().map(using).collect::<Result<Vec<_>>>()?;
-        all.push(one_of(any));
-        Ok(all)
-    }
-
-    /// What new rows have to meet, each with the policy that errors name.
-    fn writable(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<RowCheck>> {
-        let (permissive, restrictive) = self.policies(table, command);
-        let check = |policy: &&Policy| self.policy_condition(table, policy.check().or(policy.using()));
-        let any = permissive.iter().map(check).collect::<Result<Vec<_>>>()?;
-        let mut all = vec![RowCheck { rule: RowRule::Policy(None), condition: one_of(any) }];
-        for policy in &restrictive {
-            let rule = RowRule::Policy(Some(policy.name.clone()));
-            all.push(RowCheck { rule, condition: check(policy)? });
-        }
-        Ok(all)
-    }
-
-    /// 42501 where the session rather has an error than fewer rows.
-    fn refuse_silence(&self, table: &TableDescriptor) -> Result<()> {
-        if self.session.plan_settings().hides_rows {
-            return Ok(());
-        }
-        let message =
-            format!("query would be affected by row-level security policy for table \"{}\"", table.name);
-        let error = SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message);
-        if !has_rights_of(self.catalog, self.role, table.owner) {
-            return Err(error);
-        }
-        Err(error.with_hint(
-            "To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.",
-        ))
+        let mut all = self.conditions(table, command, Policy::using)?;
+        all.rotate_left(1);
+        Ok(all.into_iter().map(|(_, condition)| condition).collect())
     }
 
     /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
     pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
         let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
-        if !is_subject(self.catalog, self.role, table) {
+        if self.as_written || !is_subject(self.catalog, self.role, table) {
             return Ok(None);
         }
-        self.refuse_silence(table)?;
+        refuse_silence(self.catalog, self.session, self.role, table)?;
         let filter = all_of(self.visible(table, PolicyCommand::Select)?);
         Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
     }
 
-    /// Keeps a modification to the rows that the policies allow; what new rows have to meet.
-    pub(super) fn secure(&mut self, query: &mut Query, parts: &Parts) -> Result<Vec<RowCheck>> {
-        let Some(found) = self.catalog.get(parts.table.oid()) else { return Ok(vec![]) };
-        let Descriptor::Table(table) = &**found else { return Ok(vec![]) };
-        // Through a view, the view's owner changes the rows.
-        let through = match &*parts.table {
-            Descriptor::Table(seen) if !Arc::ptr_eq(found, &parts.table) => seen.owner,
-            _ => self.role,
-        };
-        if !is_subject(self.catalog, through, table) {
-            return Ok(vec![]);
+    /// Keeps a modification to the rows that the policies allow, and adds what they ask of the rows that it writes. `view`:
+    /// the one right above the table, with whose rights that is changed.
+    pub(super) fn secure(&mut self, modify: &mut Modify, view: Option<&Arc<Descriptor>>) -> Result<()> {
+        let descriptor = modify.table.clone();
+        let Descriptor::Table(table) = &*descriptor else { return Ok(()) };
+        let role = modify.uses.last().map_or(self.role, |used| used.role);
+        if !is_subject(self.catalog, role, table) {
+            return Ok(());
         }
-        self.refuse_silence(table)?;
-        let around = std::mem::replace(&mut self.role, through);
-        let checks = self.secured(table, query, parts);
+        if modify.uses.is_empty() {
+            // What the policies read needs no privilege.
+            modify.uses.push(target_use(self.catalog, role, modify));
+        }
+        let reads = modify.uses.last().is_some_and(|used| used.privileges.contains(Privileges::SELECT));
+        let around = std::mem::replace(&mut self.role, role);
+        let asked = refuse_silence(self.catalog, self.session, self.role, table)
+            .and_then(|()| self.asked(table, &modify.kind, reads));
         self.role = around;
-        checks
+        let (mut visible, mut checks) = asked?;
+        if let Some(view) = view {
+            let mut all = visible.iter_mut().chain(checks.iter_mut().map(|check| &mut check.condition));
+            all.try_for_each(|condition| with_rights_of(condition, view))?;
+        }
+        modify.row_checks.extend(checks);
+        if !visible.is_empty() {
+            // To MERGE a hidden row is no match.
+            let own = match (&modify.kind, &mut modify.query.from[..]) {
+                (ModifyKind::Merge(_), [FromItem::Join { on, .. }]) => on,
+                _ => &mut modify.query.filter,
+            };
+            *own = Some(guarded(all_of(visible), own.take()));
+        }
+        Ok(())
     }
 
-    fn secured(&self, table: &TableDescriptor, query: &mut Query, parts: &Parts) -> Result<Vec<RowCheck>> {
-        let command = match &parts.kind {
+    /// The conditions on the rows that a modification finds, and the checks of those that it changes. `reads`: it looks at
+    /// their values.
+    fn asked(
+        &self,
+        table: &TableDescriptor,
+        kind: &ModifyKind,
+        reads: bool,
+    ) -> Result<(Vec<Expr>, Vec<RowCheck>)> {
+        use CheckedRow::{Conflicting, Inserted, MatchedToDelete, MatchedToUpdate, Updated};
+        use PolicyCommand::{Delete, Insert, Select, Update};
+        let (using, check): (Pick, Pick) = (Policy::using, |policy| policy.check().or(policy.using()));
+        let updated = [(Updated, Update, check), (Updated, Select, using)];
+        let (finds, rules) = match kind {
             ModifyKind::Insert { on_conflict, .. } => {
+                let mut rules = vec![(Inserted, Insert, check), (Inserted, Select, using)];
                 if matches!(on_conflict, Some(c) if matches!(c.action, ConflictAction::Update { .. })) {
-                    return Err(SqlError::not_built("ON CONFLICT DO UPDATE under row security"));
+                    rules.extend([(Conflicting, Update, using), (Conflicting, Select, using)]);
+                    rules.extend(updated);
                 }
-                PolicyCommand::Insert
+                (vec![], rules)
             }
-            ModifyKind::Update { .. } => PolicyCommand::Update,
-            ModifyKind::Delete => PolicyCommand::Delete,
-            ModifyKind::Merge(_) => return Err(SqlError::not_built("MERGE under row security")),
+            ModifyKind::Update { .. } => (vec![Update, Select], updated.to_vec()),
+            ModifyKind::Delete => (vec![Delete, Select], vec![]),
+            ModifyKind::Merge(_) => {
+                let own = [
+                    (MatchedToUpdate, Update, using),
+                    (MatchedToDelete, Delete, using),
+                    (Inserted, Insert, check),
+                ];
+                (vec![Select], [&own[..], &updated].concat())
+            }
         };
-        let sets = match &parts.kind {
-            ModifyKind::Update { set } => set.iter().any(|(_, value)| reads_target(value)),
-            _ => false,
-        };
-        let reads = sets
-            || query.filter.as_ref().is_some_and(reads_target)
-            || parts.returning.iter().any(|target| reads_target(&target.expr));
-        if command != PolicyCommand::Insert {
-            // The statement's own condition comes last: where it fails, it tells of the row.
-            let mut all = self.visible(table, command)?;
-            if reads {
-                all.extend(self.visible(table, PolicyCommand::Select)?);
-            }
-            if let Some(own) = query.filter.take() {
-                all.extend(behind(all_of(all.clone()), own));
-            }
-            query.filter = Some(all_of(all));
+        let (mut visible, mut checks) = (vec![], vec![]);
+        for command in finds.into_iter().filter(|command| reads || *command != Select) {
+            visible.extend(self.visible(table, command)?);
         }
-        if command == PolicyCommand::Delete {
-            return Ok(vec![]);
+        for (row, command, pick) in rules.into_iter().filter(|(_, command, _)| reads || *command != Select) {
+            let conditions = self.conditions(table, command, pick)?.into_iter();
+            checks.extend(conditions.map(|(name, condition)| RowCheck { row, name, condition }));
         }
-        let mut checks = self.writable(table, command)?;
-        if reads {
-            let condition = all_of(self.visible(table, PolicyCommand::Select)?);
-            checks.push(RowCheck { rule: RowRule::Policy(None), condition });
-        }
-        Ok(checks)
+        Ok((visible, checks))
     }
 }
 
-/// A statement's own conditions. Executors evaluate subqueries and the user's functions after all else, so under a policy
-/// with one of them, what could tell of a hidden row waits for the policy in a CASE.
-fn behind(policy: Expr, own: Expr) -> Vec<Expr> {
-    if !runs_statements(&policy) {
-        return vec![own];
+/// 42501 where the session rather has an error than fewer rows.
+pub(crate) fn refuse_silence(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    role: Oid,
+    table: &TableDescriptor,
+) -> Result<()> {
+    if session.plan_settings().hides_rows {
+        return Ok(());
     }
+    let message =
+        format!("query would be affected by row-level security policy for table \"{}\"", table.name);
+    let error = SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message);
+    if !has_rights_of(catalog, role, table.owner) {
+        return Err(error);
+    }
+    Err(error.with_hint(
+        "To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.",
+    ))
+}
+
+/// Takes one of a policy's two conditions.
+type Pick = for<'p> fn(&'p Policy) -> Option<PolicyCondition<'p>>;
+
+/// The relations in the subqueries of an expression are read with the rights of a view.
+pub(super) fn with_rights_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<()> {
+    rewrite::expr(expr, 0, &mut |e, depth| {
+        if let ExprKind::Subquery(subquery) = &mut e.kind
+            && depth == 0
+            && !subquery.query.of_function
+        {
+            subquery.query.view = Some(view.clone());
+        }
+        Ok(())
+    })
+}
+
+/// A condition, then a statement's own.
+pub(super) fn both(first: Expr, own: Option<Expr>) -> Expr {
+    all_of(conjuncts_of(&first).into_iter().chain(own.iter().flat_map(conjuncts_of)).cloned().collect())
+}
+
+/// A condition that hides rows, and a statement's own. Executors choose the order of conditions, so what could tell of a
+/// hidden row waits for the first in a CASE.
+pub(super) fn guarded(hiding: Expr, own: Option<Expr>) -> Expr {
     let (leaking, mut all): (Vec<Expr>, Vec<Expr>) =
-        conjuncts_of(&own).into_iter().cloned().partition(leaks_target);
+        own.iter().flat_map(conjuncts_of).cloned().partition(leaks_target);
     if !leaking.is_empty() {
-        let case = ExprKind::Case { operand: None, arms: vec![(policy, all_of(leaking))], otherwise: None };
-        all.push(Expr::new(case, TypeRef::of(Oid::BOOL)));
+        let arms = vec![(hiding.clone(), all_of(leaking))];
+        all.push(Expr::new(ExprKind::Case { operand: None, arms, otherwise: None }, TypeRef::of(Oid::BOOL)));
     }
-    all
+    both(hiding, (!all.is_empty()).then(|| all_of(all)))
 }
 
 fn leaks_target(condition: &Expr) -> bool {
     rewrite::any(condition, &|part| !part.is_leakproof() && reads_target(part))
 }
 
-/// Whether an expression is a column of the row to change, seen from `depth` queries further in.
-fn is_target(e: &Expr, depth: u16) -> bool {
-    matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && c.range == FromIndex(0))
-}
-
 /// Whether an expression reads the row to change, in its subqueries too.
 fn reads_target(expr: &Expr) -> bool {
     let mut found = false;
     expr.walk(&mut |e| {
-        found |= is_target(e, 0);
+        found |= target_column(e, 0).is_some();
         if let ExprKind::Subquery(subquery) = &e.kind {
             subquery.query.for_each_query(1, &mut |query, depth| {
-                query.for_each_expr(&mut |e| e.walk(&mut |e| found |= is_target(e, depth)));
+                query.for_each_expr(&mut |e| e.walk(&mut |e| found |= target_column(e, depth).is_some()));
             });
         }
     });

@@ -94,13 +94,13 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// The query of a view, with the rows that its owner sees.
-    pub(super) fn as_owner(&mut self, view: &ViewDescriptor) -> Result<Query> {
+    /// The query of a view, with the rows that its owner sees; of a `security_invoker`, that the session's role sees.
+    pub(super) fn view_query(&mut self, view: &ViewDescriptor) -> Result<Query> {
         if self.guarded.contains(&view.oid) {
             let message = format!("infinite recursion detected in rules for relation \"{}\"", view.name);
             return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
         }
-        let around = std::mem::replace(&mut self.role, view.owner);
+        let around = std::mem::replace(&mut self.role, view.acts_as(self.session.role));
         self.guarded.push(view.oid);
         let query = self.stored(&view.query);
         self.guarded.pop();
@@ -115,8 +115,9 @@ impl<'a> Binder<'a> {
         view: &ViewDescriptor,
         descriptor: &Arc<Descriptor>,
     ) -> Result<(FromKind, Vec<FromColumn>)> {
-        let mut query = self.as_owner(view)?;
+        let mut query = self.view_query(view)?;
         query.view = Some(descriptor.clone());
+        query.secured = view.is_security_barrier();
         let mut columns = output_columns(&query);
         for (column, declared) in columns.iter_mut().zip(&view.columns) {
             column.name.clone_from(&declared.name);

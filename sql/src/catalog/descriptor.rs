@@ -44,6 +44,7 @@ pub use view::*;
 
 use crate::Oid;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
 /// One object of the catalog.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -169,6 +170,23 @@ impl Descriptor {
             | Descriptor::Successor(_)
             | Descriptor::Collation(_)
             | Descriptor::Extension(_) => None,
+        }
+    }
+
+    /// A table, or a view in the shape of one: what can have defaults and triggers.
+    pub fn as_table(&self) -> Option<Cow<'_, TableDescriptor>> {
+        match self {
+            Descriptor::Table(table) => Some(Cow::Borrowed(table)),
+            Descriptor::View(view) => Some(Cow::Owned(view.as_table())),
+            _ => None,
+        }
+    }
+
+    pub fn triggers(&self) -> &[Trigger] {
+        match self {
+            Descriptor::Table(table) => &table.triggers,
+            Descriptor::View(view) => &view.triggers,
+            _ => &[],
         }
     }
 

@@ -135,6 +135,17 @@ pub const FEATURES: &[Feature] = &[
                 .is_some_and(|table| table.foreign_keys.iter().any(|key| !key.set_columns.is_empty()))
         },
     },
+    Feature {
+        // Rows would pass unchecked, reach the table without a trigger or a default, or be read with other rights.
+        name: "views-that-act",
+        is_in: |object, _| {
+            let Descriptor::View(view) = object else { return false };
+            view.check_option().is_some()
+                || view.is_security_invoker()
+                || !view.triggers.is_empty()
+                || view.columns.iter().any(|column| column.default.is_some())
+        },
+    },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,
     PREPARED_SERIALIZABLE,

@@ -17,7 +17,9 @@ use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
 use crate::settings::ReadFrom;
 use crate::types::TypeRef;
+use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Which way the rows go.
@@ -92,7 +94,7 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
         CopyTarget::Query(query) => plan_query(cx, query)?,
         CopyTarget::Table { name, columns, .. } => {
             let descriptor = bind::relation_named(&mut cx.bind_context(&mut ParamTypes::default()), name)?;
-            let table = table_of(&descriptor, copy.from)?;
+            let table = &*table_of(&descriptor, copy.from)?;
             let chosen = chosen_columns(table, columns)?;
             match copy.from {
                 true => plan_in(cx, copy, statement, &descriptor, table, chosen)?,
@@ -140,7 +142,7 @@ fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
         .with_hint("Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone."))
 }
 
-fn table_of(descriptor: &Descriptor, from: bool) -> Result<&TableDescriptor> {
+fn table_of(descriptor: &Descriptor, from: bool) -> Result<Cow<'_, TableDescriptor>> {
     let name = descriptor.name();
     let way = if from { "to" } else { "from" };
     let wrong = |message: String| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
@@ -153,7 +155,10 @@ fn table_of(descriptor: &Descriptor, from: bool) -> Result<&TableDescriptor> {
             Err(wrong(format!("cannot copy from partitioned table \"{name}\""))
                 .with_hint("Try the COPY (SELECT ...) TO variant."))
         }
-        Descriptor::Table(table) => Ok(table),
+        Descriptor::Table(table) => Ok(Cow::Borrowed(table)),
+        Descriptor::View(view) if from && view.has_instead_of(TriggerEvent::Insert) => {
+            Ok(Cow::Owned(view.as_table()))
+        }
         Descriptor::Index(_) => Err(wrong(format!("\"{name}\" is an index"))),
         Descriptor::Sequence(_) => Err(wrong(format!("cannot copy {way} sequence \"{name}\""))),
         Descriptor::View(_) => {
@@ -324,6 +329,7 @@ fn plan_in(
     chosen: Vec<&Column>,
 ) -> Result<Planned> {
     if is_subject(&cx.catalog, cx.info.role, table) {
+        bind::refuse_silence(&cx.catalog, &cx.info, cx.info.role, table)?;
         let message = "COPY FROM not supported with row-level security";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
             .with_hint("Use INSERT statements instead."));
@@ -339,6 +345,7 @@ fn plan_in(
         query: Query::default(),
         returning: vec![],
         row_checks: vec![],
+        uses: vec![],
         current_of: None,
     };
     let bound = Bound::Modify(modify);

@@ -189,10 +189,13 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
             sequence::alter(found.clone(), options, cx).await
         }
         (Descriptor::View(found), AlterAction::SetOptions(options)) => {
-            view::check_options(options)?;
+            view::check_new_options(found, options, cx)?;
             let mut view = found.clone();
             set_options(&mut view.options, options);
             change::replace(cx, Descriptor::View(view)).await
+        }
+        (Descriptor::View(found), AlterAction::Default { column: Some(name), value }) => {
+            view::set_default(found.clone(), &fold(name), value.as_ref(), cx).await
         }
         (Descriptor::View(found), AlterAction::ResetOptions(names)) => {
             let mut view = found.clone();

@@ -58,6 +58,18 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
     }
 }
 
+/// As `replace`, for a table, or for the defaults and triggers of a view that was changed in the shape of one.
+pub(super) async fn replace_relation(cx: &mut ExecContext<'_>, table: TableDescriptor) -> Result<()> {
+    let descriptor = match cx.txn.catalog().snapshot().view(table.oid).cloned() {
+        Some(mut view) => {
+            (view.columns, view.triggers) = (table.columns, table.triggers);
+            Descriptor::View(view)
+        }
+        None => Descriptor::Table(table),
+    };
+    replace(cx, descriptor).await
+}
+
 async fn write_renamed(cx: &mut ExecContext<'_>, descriptor: Descriptor, renamed: Renamed) -> Result<()> {
     let before = cx.txn.catalog().shared().clone();
     write(cx, descriptor).await?;
@@ -76,6 +88,9 @@ pub(super) async fn write(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> R
     if let Descriptor::Table(table) = &descriptor {
         exclude_writers(cx, table).await?;
         refuse_succeeded(cx, table)?;
+    }
+    if let Descriptor::View(view) = &descriptor {
+        exclude_writers(cx, &view.as_table()).await?;
     }
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock_object(cx, &key).await?;
@@ -110,6 +125,9 @@ async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) ->
 
 /// Removes an object.
 pub(super) async fn remove(cx: &mut ExecContext<'_>, descriptor: &Descriptor) -> Result<()> {
+    if let Descriptor::View(view) = descriptor {
+        exclude_users(cx, &view.as_table()).await?;
+    }
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock_object(cx, &key).await?;
     let txn = cx.txn.write(cx.node, "DROP")?;

@@ -1,8 +1,8 @@
 //! COMMENT ON.
 
-use super::names::{display, find, fold, no_relation, parts, table};
+use super::names::{display, find, fold, no_relation, parts};
 use super::{cast, change, collation, composite, dependency, drop, role, routine, types};
-use crate::catalog::{Column, Descriptor, TypeDefinition};
+use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -50,14 +50,18 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
             Descriptor::Function(function)
         }
         CommentOn::Trigger { name, on } => {
-            let (mut table, name) = (table(on, cx)?, fold(name));
-            let trigger =
-                table.triggers.iter_mut().find(|trigger| trigger.name == name).ok_or_else(|| {
-                    let message = format!("trigger \"{name}\" for table \"{}\" does not exist", display(on));
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-                })?;
+            let (mut descriptor, name) = (relation(on, cx)?, fold(name));
+            let triggers: &mut [Trigger] = match &mut descriptor {
+                Descriptor::Table(table) => &mut table.triggers,
+                Descriptor::View(view) => &mut view.triggers,
+                _ => &mut [],
+            };
+            let trigger = triggers.iter_mut().find(|trigger| trigger.name == name).ok_or_else(|| {
+                let message = format!("trigger \"{name}\" for table \"{}\" does not exist", display(on));
+                SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+            })?;
             trigger.comment = text;
-            Descriptor::Table(table)
+            descriptor
         }
     };
     if let Descriptor::Role(other) = &descriptor {

@@ -138,6 +138,7 @@ async fn fill(cx: &mut ExecContext<'_>, table: Oid, query: Query) -> Result<u64>
         query: Query::default(),
         returning: vec![],
         row_checks: vec![],
+        uses: vec![],
         current_of: None,
     };
     let plans = PlanContext { catalog, info: cx.info.clone() };

@@ -168,7 +168,10 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
                     partitions.for_each(|partition| add(Object::Whole(partition.oid), Bond::Part));
                 }
             }
-            Some(Descriptor::View(_)) => {
+            Some(Descriptor::View(view)) => {
+                let defaults = view.columns.iter().filter(|c| c.default.is_some());
+                defaults.for_each(|c| add(Object::Default(oid, c.number), Bond::Part));
+                view.triggers.iter().for_each(|trigger| add(Object::Trigger(oid, trigger.oid), Bond::Part));
                 of_relation(catalog, oid, &mut add);
                 of_type(catalog, derived::row_type(oid), &mut add);
             }
@@ -179,7 +182,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
             }
             Some(Descriptor::Sequence(_)) => {
                 let text = StoredText::nextval(oid);
-                for table in tables(catalog) {
+                for table in catalog.objects().filter_map(|object| object.as_table()) {
                     let users = table
                         .live_columns()
                         .filter(|c| c.default.as_ref().is_some_and(|default| default.contains(&*text)));
@@ -195,9 +198,9 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
             }
             Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
-                for table in tables(catalog) {
-                    let users = table.triggers.iter().filter(|trigger| trigger.function == oid);
-                    users.for_each(|trigger| add(Object::Trigger(table.oid, trigger.oid), Bond::Use));
+                for relation in catalog.objects() {
+                    let users = relation.triggers().iter().filter(|trigger| trigger.function == oid);
+                    users.for_each(|trigger| add(Object::Trigger(relation.oid(), trigger.oid), Bond::Use));
                 }
                 let users = stored_queries(catalog)
                     .filter(|(_, query)| query.functions.iter().any(|(_, called)| *called == oid));

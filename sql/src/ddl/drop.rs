@@ -325,16 +325,17 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
     }
 }
 
-/// Changes a table's descriptor, unless the table is gone.
+/// Changes the descriptor of a table or a view, unless that is gone.
 async fn change_table(
     oid: Oid,
     cx: &mut ExecContext<'_>,
     change: impl FnOnce(&mut TableDescriptor),
 ) -> Result<()> {
-    let Some(mut table) = cx.txn.catalog().snapshot().table(oid).cloned() else { return Ok(()) };
+    let found = cx.txn.catalog().snapshot().get(oid).and_then(|found| found.as_table());
+    let Some(mut table) = found.map(|table| table.into_owned()) else { return Ok(()) };
     change::exclude_users(cx, &table).await?;
     change(&mut table);
-    change::replace(cx, Descriptor::Table(table)).await
+    change::replace_relation(cx, table).await
 }
 
 async fn drop_table(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {

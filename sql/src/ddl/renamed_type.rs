@@ -73,7 +73,12 @@ impl Renaming<'_> {
         let home = self.before.get(object.oid()).and_then(|old| old.schema()).unwrap_or(Oid::PUBLIC);
         match object {
             Descriptor::Table(table) => self.table(table),
-            Descriptor::View(view) => self.query(&mut view.query, home),
+            Descriptor::View(view) => {
+                self.query(&mut view.query, home);
+                for column in &mut view.columns {
+                    self.texts(&mut column.default, home, TextKind::Value(None, Some(column.ty)));
+                }
+            }
             Descriptor::Index(index) => {
                 let kind = TextKind::Value(self.before.table(index.table), None);
                 let keys = index.columns.iter_mut().filter_map(|column| column.expr.as_mut());

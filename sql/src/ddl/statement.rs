@@ -143,6 +143,9 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
             return Ok(format!("DROP {}", kind.word().to_uppercase()));
         }
         Definition::CreateTrigger(create) => trigger::create(create, cx).await.map(|()| "CREATE TRIGGER")?,
+        Definition::RenameTrigger { name, table, to } => {
+            trigger::cloned::rename(name, table, to, cx).await.map(|()| "ALTER TRIGGER")?
+        }
         Definition::DropTrigger { name, table, if_exists } => {
             trigger::drop(name, table, *if_exists, cx).await.map(|()| "DROP TRIGGER")?
         }

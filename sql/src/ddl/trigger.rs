@@ -1,11 +1,12 @@
-//! CREATE and DROP TRIGGER. `cloned`: the copies that partitions have.
+//! CREATE and DROP TRIGGER. `relation`: which relation takes which. `cloned`: the copies that partitions have.
 
 pub(super) mod cloned;
+mod relation;
 
 use super::names::{self, display, fold};
 use super::respell::with_fixed_times;
 use super::{change, function};
-use crate::catalog::{Descriptor, TableDescriptor, Trigger, TriggerConstraint};
+use crate::catalog::{TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
 use crate::ir::{ExprKind, FromIndex};
 use crate::parse::definition::CreateTrigger;
@@ -15,9 +16,10 @@ use crate::{Oid, Result, SqlError, SqlState, bind, privilege};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> Result<()> {
-    let mut table = names::table(&create.table, cx)?;
+    let mut table = relation::for_new(create, cx)?;
     let (role, catalog) = (cx.info.role, cx.txn.catalog().snapshot());
-    privilege::Object::table(&table).require(catalog, role, Privileges::TRIGGER, &table.name)?;
+    relation::require_trigger(catalog, role, &table)?;
+    relation::refuse_misplaced(create, catalog, &table)?;
     change::exclude_users(cx, &table).await?;
     let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
         let message = format!("function {}() does not exist", display(&create.function));
@@ -32,10 +34,6 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     let column = |name: &Ident| super::index::column_number(&table, &fold(name));
     let columns = create.columns.iter().map(column).collect::<Result<_>>()?;
     refuse_tables(create)?;
-    if create.each_row && create.events.contains(&TriggerEvent::Truncate) {
-        let message = "TRUNCATE FOR EACH ROW triggers are not supported";
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-    }
     let constraint = match &create.constraint {
         Some((deferral, referenced)) => {
             let referenced = referenced.as_ref().map(|name| names::table(name, cx)).transpose()?;
@@ -91,7 +89,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         }
         None => table.triggers.push(trigger),
     }
-    change::replace(cx, Descriptor::Table(table)).await?;
+    change::replace_relation(cx, table).await?;
     cloned::spread(cx, oid, &fold(&create.name), create.or_replace).await
 }
 
@@ -177,7 +175,7 @@ pub(super) async fn drop(
     if names::find(table, cx)?.is_none() {
         return names::missing(names::no_relation(table, cx), if_exists, cx);
     }
-    let mut table = names::table(table, cx)?;
+    let mut table = relation::named(table, cx)?;
     change::require_owner(cx, "relation", &table.name, table.owner)?;
     change::exclude_users(cx, &table).await?;
     cloned::drop_copies(cx, &table, &name).await?;
@@ -192,5 +190,5 @@ pub(super) async fn drop(
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
         return Ok(());
     }
-    change::replace(cx, Descriptor::Table(table)).await
+    change::replace_relation(cx, table).await
 }

@@ -1,24 +1,23 @@
-//! CREATE VIEW.
+//! CREATE VIEW, and what ALTER does to views alone: options and defaults.
 
 use super::binding::with_binder;
 use super::names::fold;
-use super::{change, respell, temporary};
-use crate::bind::{Names, TextKind, bind_stored, output_type};
+use super::{change, respell, stored, temporary};
+use crate::bind::{Layer, Names, TextKind, bind_stored, output_type};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
 use crate::parse::Statement;
 use crate::parse::definition::CreateView;
+use crate::pgcatalog::bound_view;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::Ident;
+use crate::{Oid, Result, SqlError, SqlState, settings};
+use sqlparser::ast::{Expr, Ident};
 
 pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Result<()> {
-    if create.check_option {
-        return Err(SqlError::not_built("WITH CHECK OPTION"));
-    }
     check_options(&create.options)?;
     let (query, stored) = bound(cx, &create.query)?;
+    refuse_unchecked(&create.options, &query)?;
     let mut columns =
         columns(&query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
     let is_temporary = create.temporary || reads_temporary(cx, &stored);
@@ -36,6 +35,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
         refuse_other_columns(cx, &old.columns, &columns)?;
         for (column, old) in columns.iter_mut().zip(&old.columns) {
             (column.acl, column.comment) = (old.acl.clone(), old.comment.clone());
+            column.default.clone_from(&old.default);
         }
         let view = ViewDescriptor { columns, query: stored, options: create.options.clone(), ..old.clone() };
         return change::replace(cx, Descriptor::View(view)).await;
@@ -54,22 +54,66 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
     change::create(cx, Descriptor::View(view)).await
 }
 
-/// `security_barrier` is kept and shown. Privileges are asked of the view's owner.
-pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
-    for (name, value) in options {
+/// 22023 for what is no option of a view, or no value of it.
+fn check_options(options: &[(String, String)]) -> Result<()> {
+    let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
+    for (at, (name, value)) in options.iter().enumerate() {
+        if options[..at].iter().any(|(earlier, _)| earlier == name) {
+            return Err(invalid(format!("parameter \"{name}\" specified more than once")));
+        }
         match name.as_str() {
-            "security_barrier" => {}
-            "security_invoker" if matches!(value.as_str(), "false" | "off" | "no" | "0") => {}
-            "security_invoker" | "check_option" => {
-                return Err(SqlError::not_built(format!("the option \"{name}\" of a view")));
+            "security_barrier" | "security_invoker" if settings::boolean(value).is_some() => {}
+            "security_barrier" | "security_invoker" => {
+                return Err(invalid(format!("invalid value for boolean option \"{name}\": {value}")));
             }
-            _ => {
-                let message = format!("unrecognized parameter \"{name}\"");
-                return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            "check_option" if matches!(&*value.to_ascii_lowercase(), "local" | "cascaded") => {}
+            "check_option" => {
+                return Err(invalid(format!("invalid value for enum option \"{name}\": {value}"))
+                    .with_detail("Valid values are \"local\" and \"cascaded\"."));
             }
+            _ => return Err(invalid(format!("unrecognized parameter \"{name}\""))),
         }
     }
     Ok(())
+}
+
+/// 0A000 for a check option of a view that no row is written through.
+fn refuse_unchecked(options: &[(String, String)], query: &Query) -> Result<()> {
+    if !options.iter().any(|(name, _)| name == "check_option") {
+        return Ok(());
+    }
+    let Some(why) = Layer::of(query.clone())?.map_or_else(Some, |layer| layer.unwritable()) else {
+        return Ok(());
+    };
+    let message = "WITH CHECK OPTION is supported only on automatically updatable views";
+    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint(why.sentence()))
+}
+
+/// Whether ALTER VIEW may set these options.
+pub(super) fn check_new_options(
+    view: &ViewDescriptor,
+    options: &[(String, String)],
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    check_options(options)?;
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    refuse_unchecked(options, &bound_view(&names, view)?)
+}
+
+/// SET and DROP DEFAULT.
+pub(super) async fn set_default(
+    mut view: ViewDescriptor,
+    name: &str,
+    value: Option<&Expr>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let Some(column) = view.columns.iter_mut().find(|column| column.name == name) else {
+        let message = format!("column \"{name}\" of relation \"{}\" does not exist", view.name);
+        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
+    };
+    let ty = column.ty;
+    column.default = value.map(|value| stored::default_text(cx, value, ty)).transpose()?.flatten();
+    change::replace(cx, Descriptor::View(view)).await
 }
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.

@@ -146,6 +146,7 @@ impl Modify {
     /// Every expression of a modification besides those of its `query`.
     pub fn for_each_expr<'q>(&'q self, visit: &mut dyn FnMut(&'q Expr)) {
         self.returning.iter().for_each(|t| visit(&t.expr));
+        self.row_checks.iter().for_each(|check| visit(&check.condition));
         match &self.kind {
             ModifyKind::Insert { source, on_conflict, .. } => {
                 if let InsertSource::Values(rows) = source {

@@ -286,9 +286,9 @@ fn builtin() -> &'static FxHashMap<Oid, Vec<Row>> {
 
 /// `pg_attrdef`: the defaults and generation expressions of all tables, or of one.
 pub(super) fn defaults(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
-    let tables = super::constraint::tables(cx);
+    let relations = cx.all(|object| (only == Oid::NONE || object.oid() == only).then_some(object));
     let mut rows = Vec::new();
-    for table in tables.into_iter().filter(|t| only == Oid::NONE || t.oid == only) {
+    for table in relations.into_iter().filter_map(|object| object.as_table()) {
         for column in table.live_columns() {
             let text = column.default.as_ref().or(column.generated.as_ref());
             let Some(text) = text else { continue };

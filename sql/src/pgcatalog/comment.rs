@@ -78,6 +78,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::View(v) => {
             add(PG_CLASS, v.oid, 0, &v.comment);
             of_columns(v.oid, &v.columns, add);
+            v.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
         }
         Descriptor::Composite(t) => {
             add(PG_TYPE, derived::row_type(t.oid), 0, &t.comment);

@@ -85,12 +85,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         if let Some(partition) = &table.partition {
             rows.push(row(column(0), (PG_CLASS, partition.of, 0), 'a'));
         }
-        for c in table.live_columns().filter(|c| c.default.is_some() || c.generated.is_some()) {
-            let default = derived::member(table.oid, c.number as u32);
-            rows.push(row((PG_ATTRDEF, default, 0), column(c.number), 'a'));
-            let sequence = c.default.as_deref().and_then(sequence_of);
-            rows.extend(sequence.map(|s| row((PG_ATTRDEF, default, 0), (PG_CLASS, s, 0), 'n')));
-        }
+        of_defaults(table.oid, &table.columns, &mut rows);
         of_keys(cx, table, &mut rows);
         for check in &table.checks {
             rows.push(row((PG_CONSTRAINT, check.oid, 0), column(0), 'a'));
@@ -98,6 +93,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for view in with_rules(cx) {
         of_view(cx, &view, &mut rows);
+        of_defaults(view.oid, &view.columns, &mut rows);
     }
     Ok(rows)
 }
@@ -229,6 +225,16 @@ fn members(extension: &ExtensionDescriptor) -> Vec<Row> {
         }
     }
     rows
+}
+
+/// A default belongs to its column, and needs the sequence that it draws from.
+fn of_defaults(relation: Oid, columns: &[Column], rows: &mut Vec<Row>) {
+    for c in columns.iter().filter(|c| c.default.is_some() || c.generated.is_some()) {
+        let default = (PG_ATTRDEF, derived::member(relation, c.number as u32), 0);
+        rows.push(row(default, (PG_CLASS, relation, c.number), 'a'));
+        let sequence = c.default.as_deref().and_then(sequence_of);
+        rows.extend(sequence.map(|s| row(default, (PG_CLASS, s, 0), 'n')));
+    }
 }
 
 /// The sequence whose next value a default is.

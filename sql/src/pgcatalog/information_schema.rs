@@ -15,16 +15,19 @@ pub(super) use constraints::{
 
 use super::expression::Style;
 use super::privilege::{allowed, parse};
-use super::views::{self, own_views, view_definition};
+use super::updatable::{self, Triggers};
+use super::views::{own_views, view_definition};
 use super::{CatalogCx, sequence};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, optional, yes};
-use crate::catalog::{AclItem, Column, Descriptor, Membership, TableDescriptor, virtual_tables};
+use crate::catalog::{
+    AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor, virtual_tables,
+};
 use crate::privilege::Object;
 use crate::privilege::builtin::is_secret;
 use crate::privilege::member::{has_rights_of, is_member};
 use crate::types::{Datum, format_type};
-use crate::words::ObjectKind;
+use crate::words::{ObjectKind, TriggerEvent};
 use crate::{Oid, Result};
 
 fn database(cx: &CatalogCx<'_>) -> Datum {
@@ -130,45 +133,45 @@ pub(super) fn tables(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for v in own_views(cx) {
         if sees_relation(cx, v.owner, v.acl.as_ref(), &v.columns, TO_SEE) {
-            let may_insert = views::updatable(&names, v.oid) & 1 << 3 != 0;
+            let may_insert = updatable::inserts(updatable::events(&names, v.oid, Triggers::Ignored));
             rows.push(row(optional(names.schema(v.schema)), &v.name, "VIEW", may_insert));
         }
     }
     Ok(rows)
 }
 
-/// With what `pg_relation_is_updatable` says of each; there are no triggers in the place of changes.
+/// With the changes that each takes by itself, and by triggers.
 pub(super) fn views(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    let no = || yes(false);
-    let row = |schema: Datum, view: &str, definition: Datum, events: i32| {
-        const UPDATE_AND_DELETE: i32 = 1 << 2 | 1 << 4;
-        const INSERT: i32 = 1 << 3;
-        let (may_change, may_insert) =
-            (events & UPDATE_AND_DELETE == UPDATE_AND_DELETE, events & INSERT != 0);
-        let (may_change, may_insert) = (yes(may_change), yes(may_insert));
+    let row = |schema: Datum, view: &str, definition: Datum, own: Option<&ViewDescriptor>| {
+        let events = own.map_or(0, |own| updatable::events(&names, own.oid, Triggers::Ignored));
+        let instead = |event| yes(own.is_some_and(|own| own.has_instead_of(event)));
+        let check_option = match own.and_then(ViewDescriptor::check_option) {
+            None => "NONE",
+            Some(CheckOption::Local) => "LOCAL",
+            Some(CheckOption::Cascaded) => "CASCADED",
+        };
         vec![
             database(cx),
             schema,
             name(view),
             definition,
-            name("NONE"),
-            may_change,
-            may_insert,
-            no(),
-            no(),
-            no(),
+            name(check_option),
+            yes(updatable::changes(events)),
+            yes(updatable::inserts(events)),
+            instead(TriggerEvent::Update),
+            instead(TriggerEvent::Delete),
+            instead(TriggerEvent::Insert),
         ]
     };
     let builtin =
         virtual_tables().iter().filter(|t| t.kind == 'v' && (cx.session.superuser || !is_secret(t)));
-    let mut rows: Vec<Row> = builtin.map(|t| row(name(t.schema_name()), t.name, Datum::Null, 0)).collect();
+    let mut rows: Vec<Row> = builtin.map(|t| row(name(t.schema_name()), t.name, Datum::Null, None)).collect();
     for v in own_views(cx) {
         if sees_relation(cx, v.owner, v.acl.as_ref(), &v.columns, TO_SEE) {
             let definition =
                 if owns(cx, v.owner) { name(view_definition(&names, v, Style::Plain)) } else { Datum::Null };
-            let events = views::updatable(&names, v.oid);
-            rows.push(row(optional(names.schema(v.schema)), &v.name, definition, events));
+            rows.push(row(optional(names.schema(v.schema)), &v.name, definition, Some(v)));
         }
     }
     Ok(rows)

@@ -281,6 +281,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             kind: 'v',
             columns: v.columns.len(),
             rules: true,
+            triggers: !v.triggers.is_empty(),
             options: options(&v.options),
             acl: privilege::acl(names, v.acl.as_ref()),
             ..plain(v.oid, &v.name, v.schema)

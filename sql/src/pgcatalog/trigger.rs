@@ -13,6 +13,7 @@ use crate::quote::{quote_identifier, quote_standard};
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::{Deferral, Fires, TriggerEvent, TriggerTiming};
+use std::borrow::Cow;
 
 /// Events in the order that definitions name them: word and bit of `tgtype`.
 const EVENTS: [(TriggerEvent, &str, i16); 4] = [
@@ -22,13 +23,20 @@ const EVENTS: [(TriggerEvent, &str, i16); 4] = [
     (TriggerEvent::Truncate, "TRUNCATE", 32),
 ];
 const ROW: i16 = 1;
-const BEFORE: i16 = 2;
 
-fn timing(trigger: &Trigger) -> &'static str {
+/// The bit of `tgtype`.
+fn timing_bit(trigger: &Trigger) -> i16 {
     match trigger.timing {
-        TriggerTiming::Before => "BEFORE",
-        TriggerTiming::After => "AFTER",
+        TriggerTiming::Before => 2,
+        TriggerTiming::After => 0,
+        TriggerTiming::InsteadOf => 64,
     }
+}
+
+/// The tables and views that have triggers.
+fn relations<'a>(cx: &CatalogCx<'a>) -> Vec<Cow<'a, TableDescriptor>> {
+    let all = cx.all(|object| (!object.triggers().is_empty()).then_some(object));
+    all.into_iter().filter_map(|object| object.as_table()).collect()
 }
 
 /// `tgenabled`.
@@ -71,8 +79,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     // An internal trigger comes with an index.
     let row = |table: &TableDescriptor, trigger: &Trigger, index: Option<crate::Oid>| {
         let events = EVENTS.iter().filter(|(event, ..)| trigger.events.contains(event));
-        let before = if trigger.timing == TriggerTiming::Before { BEFORE } else { 0 };
-        let kind = events.map(|(.., bit)| bit).sum::<i16>() + before + if trigger.each_row { ROW } else { 0 };
+        let kind = events.map(|(.., bit)| bit).sum::<i16>()
+            + timing_bit(trigger)
+            + if trigger.each_row { ROW } else { 0 };
         let (constraint, none) = (trigger.constraint.as_ref(), crate::Oid::NONE);
         let args: Vec<u8> = trigger.args.iter().flat_map(|arg| arg.bytes().chain([0])).collect();
         let condition = trigger.condition.as_ref();
@@ -107,6 +116,8 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     for table in tables(cx) {
         let internal = super::key_triggers::of_table(cx.catalog, table);
         rows.extend(internal.iter().map(|(trigger, index)| row(table, trigger, Some(*index))));
+    }
+    for table in &relations(cx) {
         rows.extend(table.triggers.iter().map(|trigger| row(table, trigger, None)));
     }
     Ok(rows)
@@ -149,7 +160,7 @@ pub(crate) fn definition(
         "CREATE {}TRIGGER {} {} {} ON {}{} FOR EACH {}{condition} {}",
         if trigger.constraint.is_some() { "CONSTRAINT " } else { "" },
         quote_identifier(&trigger.name),
-        timing(trigger),
+        trigger.timing.words(),
         events.join(" OR "),
         on.unwrap_or_default(),
         terms(names, trigger),
@@ -162,7 +173,7 @@ pub(crate) fn definition(
 pub(super) fn standard(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let mut rows = vec![];
-    for table in tables(cx).into_iter().filter(|table| sees_constraints(cx, table)) {
+    for table in relations(cx).iter().filter(|table| sees_constraints(cx, table)) {
         let schema = || optional(names.schema(table.schema));
         // The standard knows no TRUNCATE.
         for (event, word, _) in EVENTS.into_iter().filter(|(event, ..)| *event != TriggerEvent::Truncate) {
@@ -188,7 +199,7 @@ pub(super) fn standard(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
                         ("action_condition", optional(condition)),
                         ("action_statement", name(action(&names, trigger))),
                         ("action_orientation", name(if trigger.each_row { "ROW" } else { "STATEMENT" })),
-                        ("action_timing", name(timing(trigger))),
+                        ("action_timing", name(trigger.timing.words())),
                         ("action_reference_old_table", optional(trigger.old_table.as_ref())),
                         ("action_reference_new_table", optional(trigger.new_table.as_ref())),
                     ],
@@ -203,7 +214,7 @@ pub(super) fn standard(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
 pub(super) fn update_columns(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
     let mut rows = vec![];
-    for table in tables(cx).into_iter().filter(|table| sees_constraints(cx, table)) {
+    for table in relations(cx).iter().filter(|table| sees_constraints(cx, table)) {
         let schema = || optional(names.schema(table.schema));
         for trigger in &table.triggers {
             for column in trigger.columns.iter().filter_map(|number| table.column(*number)) {

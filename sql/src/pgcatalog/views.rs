@@ -158,27 +158,3 @@ fn bound_by(
     };
     bind(&mut cx, &view.query)
 }
-
-/// Events of `pg_relation_is_updatable`: 1 shifted by PostgreSQL's number of the command.
-pub(crate) const UPDATE: i32 = 1 << 2;
-
-const INSERT: i32 = 1 << 3;
-
-pub(crate) const DELETE: i32 = 1 << 4;
-
-/// Which rows of a relation can be changed, as events.
-pub(crate) fn updatable(names: &Names<'_>, relation: Oid) -> i32 {
-    let all = INSERT | UPDATE | DELETE;
-    match names.catalog.get(relation).map(|d| &**d) {
-        Some(Descriptor::Table(table)) if table.materialized.is_none() => all,
-        Some(Descriptor::View(view)) => {
-            match bound_view(names, view).ok().map(|query| bind::shown_columns(&query)) {
-                Some(Some(columns)) if columns.iter().any(Option::is_some) => all,
-                Some(Some(_)) => DELETE,
-                _ => 0,
-            }
-        }
-        None if virtual_table_by_oid(relation).is_some_and(|table| table.kind == 'r') => all,
-        _ => 0,
-    }
-}

@@ -2,6 +2,7 @@
 //!
 //! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and subqueries ask of the batch executor. `merge`: MERGE. `default`: the values
 //! of columns that no statement gives. `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
+//! `row_check`: what policies and views ask of rows.
 
 mod by_query;
 mod default;
@@ -9,6 +10,7 @@ mod first;
 mod foreign_key;
 mod listed;
 mod merge;
+mod row_check;
 mod trigger;
 
 use super::access::{Access, TableRead};
@@ -17,11 +19,11 @@ use super::select::{is_scalar, plan_select, sequence_calls, wanted_columns};
 use super::table_read::{choose, slot_of};
 use super::{RoutineBody, SelectPlan};
 use crate::bind::{self, ParamTypes};
-use crate::catalog::{Column, Descriptor, Identity, TableDescriptor, Trigger};
+use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
-    OutputColumn, Overriding, Query, RowRule, rewrite,
+    OutputColumn, Overriding, Query, rewrite,
 };
 use crate::plan::BatchPlan;
 use crate::table::TableCodec;
@@ -37,6 +39,7 @@ use first::take_first;
 pub use foreign_key::ForeignKeyPlan;
 use foreign_key::{referenced_by, references};
 pub use merge::{MergeStep, MergeStepAction};
+pub use row_check::RowCheckPlan;
 use std::sync::Arc;
 pub(crate) use trigger::{condition as trigger_condition, plans as trigger_plans};
 
@@ -51,8 +54,8 @@ pub struct ModifyPlan {
     pub not_null: Vec<usize>,
     /// Name and expression of every CHECK, over the table's row.
     pub checks: Vec<(String, Compiled)>,
-    /// Policy, if one is to be named, and condition of each check of row security.
-    pub row_checks: Vec<(RowRule, Compiled)>,
+    /// What policies and the check options of views ask.
+    pub row_checks: Vec<RowCheckPlan>,
     /// Generated columns: position and expression over the table's row.
     pub generated: Vec<(usize, Compiled)>,
     /// Foreign keys of this table: looked up when a row comes or its key columns change.
@@ -232,12 +235,6 @@ pub(crate) fn plan_modify(
     modify: &Modify,
     around: Around<'_>,
 ) -> Result<(ModifyPlan, Option<Vec<OutputColumn>>)> {
-    let Descriptor::Table(table) = &*modify.table else {
-        return Err(SqlError::not_built(format!(
-            "changing \"{}\", which is not a table",
-            modify.table.name()
-        )));
-    };
     let catalog = &cx.catalog;
     let listed = listed::as_list(modify)?;
     if let Some((asked, first)) = take_first(listed.as_ref().unwrap_or(modify), catalog)? {
@@ -246,8 +243,8 @@ pub(crate) fn plan_modify(
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
         }
     }
-    let codec = TableCodec::of(catalog, table.oid)?;
-    let compiler = RowCompiler { cx, table, width: codec.width(), modify, around };
+    let codec = TableCodec::of(catalog, modify.table.oid())?;
+    let compiler = RowCompiler { cx, table: &codec.table, width: codec.width(), modify, around };
     let mut elsewhere = Elsewhere::new(codec.width());
     let written = modify.returning.iter().map(|t| t.expr.clone()).collect();
     let mut returning = by_query::expanded(modify, written)?;
@@ -270,7 +267,7 @@ pub(crate) fn plan_modify(
         false => Some(compiler.row_exprs(returning, &from_elsewhere)?),
     };
     let columns = returning.is_some().then(|| super::prepare::output_columns(&modify.returning));
-    let plan = compiler.plan(codec, action, returning)?;
+    let plan = compiler.plan(codec.clone(), action, returning)?;
     Ok((ModifyPlan { shows_xmax: is_insert && !from_elsewhere.is_empty(), ..plan }, columns))
 }
 
@@ -292,6 +289,7 @@ fn nothing(cx: &PlanContext, table: Oid) -> Result<Modify> {
         query: Query::default(),
         returning: vec![],
         row_checks: vec![],
+        uses: vec![],
         current_of: None,
     })
 }
@@ -556,13 +554,6 @@ impl RowCompiler<'_> {
     /// One column for each of the table's, dropped ones included.
     fn proposed_columns(&self) -> Vec<Expr> {
         self.table.columns.iter().map(|c| Expr::constant(Datum::Null, c.ty)).collect()
-    }
-
-    fn row_checks(&self) -> Result<Vec<(RowRule, Compiled)>> {
-        let slot =
-            |column: ColumnRef| usize::try_from(column.column - 1).ok().filter(|slot| *slot < self.width);
-        let checks = self.modify.row_checks.iter();
-        checks.map(|c| Ok((c.rule.clone(), compile(&c.condition, &slot)?))).collect()
     }
 
     fn checks(&self) -> Result<Vec<(String, Compiled)>> {

@@ -65,16 +65,24 @@ fn flatten(query: &mut Query) -> Result<()> {
     if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
 }
 
-/// The rows that policies allow stay a query of their own. It gets a copy of those conditions on them that can leak nothing,
+/// The rows that policies allow, or a barrier view shows, stay a query of their own. It gets a copy of those conditions on them that can leak nothing,
 /// to choose its keys by.
 fn push_leakproof(query: &mut Query, range: FromIndex) -> Result<()> {
     let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
         return Ok(());
     };
     let Some(filter) = query.filter.as_ref().filter(|_| inner.secured) else { return Ok(()) };
+    let counts_rows = inner.limit.is_some() || inner.offset.is_some();
+    if !is_one_select(inner) || counts_rows || inner.targets.iter().any(|target| returns_set(&target.expr)) {
+        return Ok(());
+    }
+    let is_column = |number: i16| {
+        let target = usize::try_from(number - 1).ok().and_then(|at| inner.targets.get(at));
+        target.is_some_and(|target| matches!(target.expr.kind, ExprKind::Column(_)))
+    };
     let reads = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
     let stays = |e: &Expr| match &e.kind {
-        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || c.column <= 0,
+        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || !is_column(c.column),
         _ => !e.is_leakproof() && reads(e),
     };
     let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
@@ -89,9 +97,10 @@ fn push_leakproof(query: &mut Query, range: FromIndex) -> Result<()> {
         })?;
         all.push(copy);
     }
-    if all.len() > 1 {
-        inner.filter = Some(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL)));
-    }
+    inner.filter = match all.len() {
+        0 | 1 => all.pop(),
+        _ => Some(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL))),
+    };
     Ok(())
 }
 

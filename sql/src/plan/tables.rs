@@ -98,8 +98,8 @@ impl Locks {
     }
 
     fn add_target(&mut self, modify: &Modify) {
-        if let Descriptor::Table(table) = &*modify.table {
-            self.add(table, TableMode::RowExclusive);
+        if let Some(table) = modify.table.as_table() {
+            self.add(&table, TableMode::RowExclusive);
         }
     }
 

@@ -1,7 +1,8 @@
 //! What a bound statement needs of the relations that it names, as PostgreSQL's executor asks it at
 //! its start: privileges on whole tables, or on every column that is read or written.
 //!
-//! What stands inside a view is asked of the view's owner, the view itself of whoever reads it.
+//! What stands inside a view is asked of the view's owner, unless it is a `security_invoker`; the view itself of whoever
+//! reads it.
 
 use super::Object;
 use super::builtin::builtin_acl;
@@ -12,7 +13,7 @@ use crate::catalog::{
 };
 use crate::ir::{
     Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry, FromIndex,
-    FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query,
+    FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query, TargetUse,
 };
 use crate::registry::{ProcRow, Registry};
 use crate::words::{ObjectKind, Privileges};
@@ -40,16 +41,23 @@ pub(crate) fn check_query(catalog: &CatalogSnapshot, role: Oid, query: &Query) -
     needs.check()
 }
 
+/// What a modification, as it was written, asks of its target.
+pub(crate) fn target_use(catalog: &CatalogSnapshot, role: Oid, modify: &Modify) -> TargetUse {
+    let mut needs = Needs { enters_views: false, ..Needs::new(catalog, role) };
+    needs.modify(modify);
+    let Need { privileges, read, inserted, updated, .. } = needs.list.swap_remove(0);
+    TargetUse { relation: modify.table.clone(), role, privileges, read, inserted, updated }
+}
+
 /// The relations that a view's definition names, with the columns that it reads of each.
 pub(crate) fn relations_read(catalog: &CatalogSnapshot, query: &Query) -> Vec<(Oid, Vec<i16>)> {
-    let mut needs = Needs::new(catalog, Oid::NONE);
+    let mut needs = Needs { enters_views: false, ..Needs::new(catalog, Oid::NONE) };
     needs.query(query);
-    let direct = needs.list.iter().filter(|need| need.role == Oid::NONE);
     let relation = |need: &Need| match &need.relation {
         Relation::Own(descriptor) => descriptor.oid(),
         Relation::Builtin(table) => table.oid,
     };
-    direct.map(|need| (relation(need), need.read.iter().copied().collect())).collect()
+    needs.list.iter().map(|need| (relation(need), need.read.iter().copied().collect())).collect()
 }
 
 enum Relation {
@@ -82,6 +90,7 @@ struct Needs<'q> {
     caller: Oid,
     /// Whose relations are looked at: inside of a view its owner's.
     role: Oid,
+    enters_views: bool,
     list: Vec<Need>,
     levels: Vec<Level<'q>>,
     /// Functions that not everybody may call.
@@ -90,7 +99,15 @@ struct Needs<'q> {
 
 impl<'q> Needs<'q> {
     fn new(catalog: &'q CatalogSnapshot, role: Oid) -> Needs<'q> {
-        Needs { catalog, caller: role, role, list: vec![], levels: vec![], functions: BTreeSet::new() }
+        Needs {
+            catalog,
+            caller: role,
+            role,
+            enters_views: true,
+            list: vec![],
+            levels: vec![],
+            functions: BTreeSet::new(),
+        }
     }
 
     fn check(&self) -> Result<()> {
@@ -113,7 +130,9 @@ impl<'q> Needs<'q> {
         let mut needs = vec![];
         for (at, range) in ranges.iter().enumerate() {
             let need = match &range.kind {
-                FromKind::Table(_) | FromKind::Family(_) if at == 0 && target.is_some() => target,
+                _ if at == 0 && target.is_some() => target,
+                // What an INSERT has beside its target is `excluded`: it is the same relation, read when named.
+                _ if privileges == Privileges::NONE => target,
                 FromKind::Table(table) | FromKind::Family(table) => {
                     Some(self.add(Relation::Own(table.clone()), privileges))
                 }
@@ -150,8 +169,11 @@ impl<'q> Needs<'q> {
 
     fn query(&mut self, query: &'q Query) {
         let outer = self.role;
-        if let Some(view) = query.view.as_deref().and_then(Object::of) {
-            self.role = view.owner;
+        if let Some(Descriptor::View(view)) = query.view.as_deref() {
+            if !self.enters_views {
+                return;
+            }
+            self.role = view.acts_as(self.caller);
         } else if query.of_function {
             self.role = self.caller;
         }
@@ -225,9 +247,7 @@ impl<'q> Needs<'q> {
             ModifyKind::Delete => Privileges::DELETE,
             ModifyKind::Merge(_) => Privileges::NONE,
         };
-        let target = modify.query.view.as_ref().unwrap_or(&modify.table);
-        let target = self.add(Relation::Own(target.clone()), privilege);
-        // What an INSERT has beside its target is `excluded`: it is the same table, read when named.
+        let target = self.add(Relation::Own(modify.table.clone()), privilege);
         let others = if privilege == Privileges::INSERT { Privileges::NONE } else { Privileges::SELECT };
         self.enter(&modify.query, others, Some(target));
         if !matches!(modify.kind, ModifyKind::Delete) {
@@ -259,7 +279,12 @@ impl<'q> Needs<'q> {
         }
         self.body(&modify.query);
         self.exprs(modify.returning.iter().map(|t| &t.expr));
+        self.exprs(modify.row_checks.iter().map(|check| &check.condition));
         self.levels.pop();
+        if let Some((named, beneath)) = modify.uses.split_first() {
+            self.list[target] = Need::of(named);
+            self.list.extend(beneath.iter().map(Need::of));
+        }
     }
 
     /// New entries of indexes call the functions in them.
@@ -275,7 +300,7 @@ impl<'q> Needs<'q> {
     fn merge(&mut self, target: usize, clause: &'q MergeClause) {
         self.exprs(&clause.condition);
         let privilege = match &clause.action {
-            MergeAction::Nothing => Privileges::NONE,
+            MergeAction::Nothing => Privileges::SELECT,
             MergeAction::Delete => Privileges::DELETE,
             MergeAction::Update { set } => {
                 self.assigned(target, set);
@@ -368,6 +393,11 @@ pub(crate) fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oi
 }
 
 impl Need {
+    fn of(used: &TargetUse) -> Need {
+        let TargetUse { relation, role, privileges, read, inserted, updated } = used.clone();
+        Need { relation: Relation::Own(relation), role, privileges, read, inserted, updated }
+    }
+
     fn check(&self, catalog: &CatalogSnapshot) -> Result<()> {
         let descriptor = match &self.relation {
             Relation::Builtin(table) => return self.check_builtin(catalog, table),
@@ -395,11 +425,6 @@ impl Need {
         };
         if by_columns.contains(missing) && kinds.iter().all(|(one, used)| held(*one, used)) {
             return Ok(());
-        }
-        // Binding sees the table behind a view as one of the view's name.
-        let is_view = matches!(&**descriptor, Descriptor::Table(seen) if catalog.table(seen.oid).is_some_and(|own| own.name != seen.name));
-        if is_view {
-            return Err(denied(ObjectKind::View, descriptor.name()));
         }
         Err(denied_relation(descriptor))
     }

@@ -72,8 +72,9 @@ fn expr(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         // What ships with PostgreSQL is kept printed.
         return Ok(Datum::text(tree));
     };
-    let Some(table) = cx.catalog.table(oid(args, 1)?) else { return Ok(Datum::Null) };
-    Ok(Datum::text(expression::shown(&cx.names(), table, kind, stored, style(args, 2))))
+    let found = cx.catalog.get(oid(args, 1)?).and_then(|relation| relation.as_table());
+    let Some(table) = found else { return Ok(Datum::Null) };
+    Ok(Datum::text(expression::shown(&cx.names(), &table, kind, stored, style(args, 2))))
 }
 
 /// `pg_get_constraintdef(oid [, pretty])`; null for an unknown constraint.
@@ -222,11 +223,11 @@ fn security_active(cx: &SystemContext<'_>, relation: Oid) -> Result<Datum> {
 /// `pg_get_triggerdef(oid [, pretty])`.
 fn trigger(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let wanted = oid(args, 0)?;
-    let found = cx.catalog.objects().find_map(|d| match &**d {
-        Descriptor::Table(table) => Some((table, table.triggers.iter().find(|t| t.oid == wanted)?)),
-        _ => None,
+    let found = cx.catalog.objects().find_map(|relation| {
+        let trigger = relation.triggers().iter().find(|t| t.oid == wanted)?;
+        Some((relation.as_table()?, trigger))
     });
-    let shown = found.map(|(table, t)| trigger::definition(&cx.names(), table, t, style(args, 1)));
+    let shown = found.map(|(table, t)| trigger::definition(&cx.names(), &table, t, style(args, 1)));
     let shown = shown.or_else(|| {
         let (table, internal) = crate::pgcatalog::key_triggers::find(cx.catalog, wanted)?;
         Some(trigger::definition(&cx.names(), table, &internal, style(args, 1)))

@@ -2,7 +2,7 @@
 
 use super::{Table, int4, oid, wrong};
 use crate::Oid;
-use crate::bind::{self, Names};
+use crate::bind::Names;
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, Descriptor, sequence_of, virtual_table_by_oid};
 use crate::oid::derived;
@@ -16,8 +16,7 @@ use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::relation::PG_CLASS;
-use crate::pgcatalog::views::{DELETE, UPDATE};
-use crate::pgcatalog::{bound_view, updatable};
+use crate::pgcatalog::updatable::{self, Triggers};
 use crate::types::{Datum, TypeLookup};
 
 const PG_POLICY: Oid = Oid(3256);
@@ -28,12 +27,12 @@ pub(super) const TABLE: Table = &[
         Ok(described.map_or(Datum::Null, Datum::text))
     }),
     ("pg_identify_object", super::identify::identify_object),
-    ("pg_relation_is_updatable", |cx, args| Ok(Datum::Int4(updatable(&cx.names(), oid(args, 0)?)))),
+    ("pg_relation_is_updatable", |cx, args| {
+        Ok(Datum::Int4(updatable::events(&cx.names(), oid(args, 0)?, triggers(args.get(1)))))
+    }),
     ("pg_column_is_updatable", |cx, args| {
         let Some(Datum::Int2(column)) = args.get(1) else { return Err(wrong("smallint")) };
-        let all = UPDATE | DELETE;
-        let is_column = *column > 0 && column_updatable(&cx.names(), oid(args, 0)?, *column);
-        Ok(Datum::Bool(is_column && updatable(&cx.names(), oid(args, 0)?) & all == all))
+        Ok(Datum::Bool(updatable::column(&cx.names(), oid(args, 0)?, *column, triggers(args.get(2)))))
     }),
     ("pg_relation_filenode", |cx, args| {
         let relation = oid(args, 0)?;
@@ -99,12 +98,16 @@ fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<
             (PG_CONSTRAINT, _) => {
                 ("constraint", &catalog.domain(whole)?.checks.iter().find(|it| it.oid == object)?.name)
             }
-            (PG_TRIGGER, Descriptor::Table(table)) => {
-                ("trigger", &table.triggers.iter().find(|it| it.oid == object)?.name)
+            (PG_TRIGGER, relation) => {
+                ("trigger", &relation.triggers().iter().find(|it| it.oid == object)?.name)
             }
             (PG_POLICY, Descriptor::Table(table)) => {
                 ("policy", &table.row_security.policies.iter().find(|it| it.oid == object)?.name)
             }
+            (PG_ATTRDEF, Descriptor::View(view)) => (
+                "default value",
+                &view.columns.iter().find(|it| derived::member(whole, it.number as u32) == object)?.name,
+            ),
             (PG_ATTRDEF, Descriptor::Table(table)) => (
                 "default value",
                 &table.live_columns().find(|it| derived::member(whole, it.number as u32) == object)?.name,
@@ -210,11 +213,8 @@ fn column(names: &Names<'_>, table: Oid, number: i16) -> Option<String> {
     Some(format!("column {} of {}", name, relation(names, table)?))
 }
 
-fn column_updatable(names: &Names<'_>, relation: Oid, column: i16) -> bool {
-    let Some(Descriptor::View(view)) = names.catalog.get(relation).map(|d| &**d) else { return true };
-    let columns = bound_view(names, view).ok().and_then(|query| bind::shown_columns(&query));
-    let place = usize::try_from(column - 1).ok();
-    columns.zip(place).is_some_and(|(columns, place)| columns.get(place).copied().flatten().is_some())
+fn triggers(included: Option<&Datum>) -> Triggers {
+    if matches!(included, Some(Datum::Bool(true))) { Triggers::Count } else { Triggers::Ignored }
 }
 
 fn has_storage(names: &Names<'_>, relation: Oid) -> bool {

@@ -90,11 +90,12 @@ pub struct TableCodec {
 }
 
 impl TableCodec {
-    /// The codec of a table, compiled once per snapshot.
+    /// The codec of a table, compiled once per snapshot. That of a view knows its columns and stores nothing.
     pub fn of(catalog: &CatalogSnapshot, table: Oid) -> Result<Arc<TableCodec>> {
         catalog.compiled.get_or_make(table, || {
             let missing = || SqlError::internal("codec of a table that is not there");
-            TableCodec::new(catalog.table(table).ok_or_else(missing)?, catalog)
+            let found = catalog.get(table).and_then(|found| found.as_table());
+            TableCodec::new(found.ok_or_else(missing)?.as_ref(), catalog)
         })
     }
 

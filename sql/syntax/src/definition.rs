@@ -126,6 +126,11 @@ pub enum Definition {
         cascade: bool,
     },
     CreateTrigger(CreateTrigger),
+    RenameTrigger {
+        name: Ident,
+        table: ObjectName,
+        to: Ident,
+    },
     DropTrigger {
         name: Ident,
         table: ObjectName,
@@ -251,10 +256,9 @@ pub struct CreateView {
     pub or_replace: bool,
     pub temporary: bool,
     pub columns: Vec<Ident>,
+    /// WITH CHECK OPTION stands among them as `check_option`.
     pub options: Vec<(String, String)>,
     pub query: Box<Statement>,
-    /// WITH CHECK OPTION, LOCAL or not.
-    pub check_option: bool,
 }
 
 /// CREATE TABLE AS, CREATE MATERIALIZED VIEW, SELECT INTO.

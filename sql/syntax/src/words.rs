@@ -48,6 +48,18 @@ impl Deferral {
 pub enum TriggerTiming {
     Before,
     After,
+    InsteadOf,
+}
+
+impl TriggerTiming {
+    /// As CREATE TRIGGER says it.
+    pub fn words(self) -> &'static str {
+        match self {
+            TriggerTiming::Before => "BEFORE",
+            TriggerTiming::After => "AFTER",
+            TriggerTiming::InsteadOf => "INSTEAD OF",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

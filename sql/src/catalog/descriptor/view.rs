@@ -1,7 +1,8 @@
 //! Views, and the queries that are kept.
 
-use super::{AclItem, Column};
+use super::{AclItem, Column, RowLayout, TableDescriptor, Trigger};
 use crate::Oid;
+use crate::words::{TriggerEvent, TriggerTiming};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -23,6 +24,71 @@ pub struct ViewDescriptor {
     /// The extension that it is a part of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub extension: Option<Oid>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
+}
+
+/// Whose conditions a row has to meet that is written through a view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckOption {
+    /// The view's own.
+    Local,
+    /// Also those of all views beneath it.
+    Cascaded,
+}
+
+impl ViewDescriptor {
+    fn option(&self, name: &str) -> Option<String> {
+        let (_, value) = self.options.iter().rfind(|(known, _)| known == name)?;
+        Some(value.to_ascii_lowercase())
+    }
+
+    /// Records of older builds may hold any text as a value: what is no truth value is false.
+    fn is_on(&self, name: &str) -> bool {
+        let begins = |word: &str, value: &str| !value.is_empty() && word.starts_with(value);
+        self.option(name).is_some_and(|v| begins("true", &v) || begins("yes", &v) || v == "on" || v == "1")
+    }
+
+    /// Whether its relations are used with the rights of who runs the statement, not with its owner's.
+    pub fn is_security_invoker(&self) -> bool {
+        self.is_on("security_invoker")
+    }
+
+    /// Whether no condition from outside may see a row that it hides.
+    pub fn is_security_barrier(&self) -> bool {
+        self.is_on("security_barrier")
+    }
+
+    pub fn check_option(&self) -> Option<CheckOption> {
+        let reach = self.option("check_option")?;
+        Some(if reach == "local" { CheckOption::Local } else { CheckOption::Cascaded })
+    }
+
+    /// The role whose privileges and policies count for its relations, when `caller` runs the statement.
+    pub fn acts_as(&self, caller: Oid) -> Oid {
+        if self.is_security_invoker() { caller } else { self.owner }
+    }
+
+    /// Whether a trigger runs in place of such a change.
+    pub fn has_instead_of(&self, event: TriggerEvent) -> bool {
+        self.triggers.iter().any(|t| t.timing == TriggerTiming::InsteadOf && t.events.contains(&event))
+    }
+
+    /// Its columns and triggers as those of a table that stores nothing.
+    pub fn as_table(&self) -> TableDescriptor {
+        TableDescriptor {
+            oid: self.oid,
+            database: self.database,
+            name: self.name.clone(),
+            schema: self.schema,
+            owner: self.owner,
+            columns: self.columns.clone(),
+            layouts: vec![RowLayout { id: 0, columns: vec![] }],
+            acl: self.acl.clone(),
+            triggers: self.triggers.clone(),
+            ..Default::default()
+        }
+    }
 }
 
 /// What makes a table a materialized view.

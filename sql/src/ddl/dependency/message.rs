@@ -16,10 +16,11 @@ const MOST_LINES: usize = 100;
 /// An object as messages name it.
 pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
     let relation = |oid| names.relation_shown(oid).unwrap_or_default();
+    let kind = |oid| if names.catalog.view(oid).is_some() { "view" } else { "table" };
     let column = |table: Oid, number: i16| {
         let columns = names.catalog.row_columns(derived::row_type(table)).unwrap_or_default();
         let column = columns.iter().find(|c| c.number == number).map_or("", |c| &c.name);
-        let of = if names.catalog.composite(table).is_some() { "composite type" } else { "table" };
+        let of = if names.catalog.composite(table).is_some() { "composite type" } else { kind(table) };
         format!("column {column} of {of} {}", relation(table))
     };
     match object {
@@ -42,9 +43,9 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             None => class_shown(names, oid).unwrap_or_else(|| format!("type {}", names.format_type(oid, -1))),
         },
         Object::Trigger(table, oid) => {
-            let trigger = names.catalog.table(table).and_then(|t| t.triggers.iter().find(|t| t.oid == oid));
+            let trigger = names.catalog.get(table).and_then(|t| t.triggers().iter().find(|t| t.oid == oid));
             let name = trigger.map_or_else(String::new, |t| quote_identifier(&t.name));
-            format!("trigger {name} on table {}", relation(table))
+            format!("trigger {name} on {} {}", kind(table), relation(table))
         }
         Object::Cast(oid) => {
             let cast = names.catalog.casts().iter().find(|cast| cast.oid == oid);

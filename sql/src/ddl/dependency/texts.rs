@@ -149,6 +149,10 @@ pub(super) fn of_texts(
                 let checks = table.checks.iter().filter(|check| test(&check.expr, Some(table)));
                 checks.for_each(|check| add(Object::Constraint(table.oid, check.oid), Bond::Use));
             }
+            Descriptor::View(view) => {
+                let users = view.columns.iter().filter(|column| calls(&column.default));
+                users.for_each(|column| add(Object::Default(view.oid, column.number), Bond::Use));
+            }
             Descriptor::Index(index)
                 if calls(&index.predicate) || index.columns.iter().any(|column| calls(&column.expr)) =>
             {

@@ -4,7 +4,7 @@ use crate::Oid;
 use crate::catalog::kept_text::KEPT_FUNCTION;
 use crate::catalog::{
     CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
-    IndexDescriptor, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, UserCastMethod,
+    IndexDescriptor, StoredQuery, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor, UserCastMethod,
 };
 use crate::oid::derived;
 use crate::types::TypeRef;
@@ -71,6 +71,7 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.schema]);
                 self.columns(&mut it.columns);
                 self.query(&mut it.query);
+                self.triggers(&mut it.triggers);
             }
             Descriptor::Composite(it) => {
                 self.all([&mut it.oid, &mut it.schema]);
@@ -105,13 +106,7 @@ impl Visitor<'_> {
         for key in &mut table.foreign_keys {
             self.all([&mut key.oid, &mut key.parent, &mut key.referenced_table, &mut key.referenced_index]);
         }
-        for trigger in &mut table.triggers {
-            self.all([&mut trigger.oid, &mut trigger.parent, &mut trigger.function]);
-            self.texts(&mut trigger.condition);
-            if let Some(constraint) = &mut trigger.constraint {
-                self.all([&mut constraint.oid].into_iter().chain(&mut constraint.referenced));
-            }
-        }
+        self.triggers(&mut table.triggers);
         for policy in &mut table.row_security.policies {
             self.all([&mut policy.oid]);
             self.texts(policy.using.iter_mut().chain(&mut policy.check));
@@ -121,6 +116,16 @@ impl Visitor<'_> {
         for statistics in &mut table.statistics {
             self.all([&mut statistics.oid, &mut statistics.schema]);
             self.texts(&mut statistics.expressions);
+        }
+    }
+
+    fn triggers(&mut self, triggers: &mut [Trigger]) {
+        for trigger in triggers {
+            self.all([&mut trigger.oid, &mut trigger.parent, &mut trigger.function]);
+            self.texts(&mut trigger.condition);
+            if let Some(constraint) = &mut trigger.constraint {
+                self.all([&mut constraint.oid].into_iter().chain(&mut constraint.referenced));
+            }
         }
     }
 

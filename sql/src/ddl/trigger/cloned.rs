@@ -5,7 +5,7 @@ use crate::bind::Names;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::ddl::dependency::{Object, describe};
 use crate::ddl::index::current;
-use crate::ddl::names::{self, fold};
+use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::Triggers;
@@ -171,8 +171,9 @@ pub(in crate::ddl) async fn rename(
     to: &Ident,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let (table, name, to) = (names::table(table, cx)?, fold(name), fold(to));
-    change::require_owner(cx, "table", &table.name, table.owner)?;
+    let (table, name, to) = (super::relation::named(table, cx)?, fold(name), fold(to));
+    let view = cx.txn.catalog().snapshot().view(table.oid).map(|view| view.as_table());
+    change::require_owner(cx, if view.is_some() { "view" } else { "table" }, &table.name, table.owner)?;
     change::exclude_users(cx, &table).await?;
     let trigger = named(&table, &name)?;
     if let Some(partition) = table.partition.as_ref().filter(|_| trigger.parent != Oid::NONE) {
@@ -183,12 +184,12 @@ pub(in crate::ddl) async fn rename(
             .with_hint(format!("Rename the trigger on the partitioned table \"{above}\" instead.")));
     }
     for (table, trigger) in with_copies(cx.txn.catalog().snapshot(), table.oid, trigger.oid) {
-        let mut table = current(cx, table)?;
+        let mut table = view.clone().map_or_else(|| current(cx, table), Ok)?;
         if table.triggers.iter().any(|other| other.name == to && other.oid != trigger) {
             return Err(taken(&to, &table, "already exists"));
         }
         table.triggers.iter_mut().filter(|own| own.oid == trigger).for_each(|own| own.name.clone_from(&to));
-        change::replace(cx, Descriptor::Table(table)).await?;
+        change::replace_relation(cx, table).await?;
     }
     Ok(())
 }

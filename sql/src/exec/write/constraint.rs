@@ -5,7 +5,6 @@ use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
-use crate::ir::RowRule;
 use crate::plan::{ModifyPlan, Plan};
 use crate::privilege::tell::{Told, told};
 use crate::types::Datum;
@@ -52,15 +51,10 @@ fn refuse_other_indexes(plan: &Plan, table: &TableDescriptor, cx: &ExecContext<'
     if all(&plan.catalog) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
 }
 
-/// Fills generated columns and asks policies, partitions, NOT NULL and CHECK.
+/// Fills generated columns and asks NOT NULL and CHECK.
 pub(crate) fn complete_row(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
     for (column, expr) in &modify.generated {
         values[*column] = expr.eval(eval, values)?;
-    }
-    for (rule, check) in &modify.row_checks {
-        if !matches!(check.eval(eval, values)?, Datum::Bool(true)) {
-            return Err(refused(modify, rule));
-        }
     }
     for column in &modify.not_null {
         if values[*column].is_null() {
@@ -75,19 +69,6 @@ pub(crate) fn complete_row(modify: &ModifyPlan, eval: &EvalContext<'_>, values: 
     Ok(())
 }
 
-fn refused(modify: &ModifyPlan, rule: &RowRule) -> SqlError {
-    match rule {
-        RowRule::Policy(policy) => policy_violation(modify, policy.as_deref()),
-    }
-}
-
-fn policy_violation(modify: &ModifyPlan, policy: Option<&str>) -> SqlError {
-    let table = &modify.codec.table.name;
-    let policy = policy.map_or_else(String::new, |name| format!(" \"{name}\""));
-    let message = format!("new row violates row-level security policy{policy} for table \"{table}\"");
-    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
-}
-
 /// The relation that the statement names: its schema and name.
 fn named<'m>(modify: &'m ModifyPlan, eval: &EvalContext<'_>) -> (String, &'m str) {
     let table = &modify.codec.table;
@@ -95,7 +76,12 @@ fn named<'m>(modify: &'m ModifyPlan, eval: &EvalContext<'_>) -> (String, &'m str
 }
 
 /// With the failing row as its detail, as far as the role may know it.
-fn with_row(error: SqlError, modify: &ModifyPlan, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+pub(super) fn with_row(
+    error: SqlError,
+    modify: &ModifyPlan,
+    eval: &EvalContext<'_>,
+    values: &[Datum],
+) -> SqlError {
     let (table, call) = (&modify.codec.table, &eval.call);
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)

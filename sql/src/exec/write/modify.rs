@@ -7,6 +7,7 @@
 //!
 //! - `first`: subqueries that run before. `targets`: the rows that an UPDATE or DELETE changes, locked. `conflict`: ON CONFLICT.
 //! - `merge`: MERGE, which does all three.
+//! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views ask of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
 //! - `copied`: rows of a COPY that triggers want to hear of.
 //! - `expressions`: RETURNING and the like, by a query where subqueries stand in them.
@@ -16,7 +17,9 @@ mod copied;
 mod deferrable;
 mod expressions;
 mod first;
+mod instead;
 mod merge;
+mod row_check;
 mod targets;
 
 pub(crate) use copied::CopiedRows;
@@ -32,6 +35,7 @@ use crate::exec::access::{ExecContext, Progress, RowChange, RowSink, Timing};
 use crate::exec::batch::{self as relational, BatchState, GivenRows};
 use crate::exec::row::select::{self, SelectState, project};
 use crate::expr::{CallContext, EvalContext};
+use crate::ir::CheckedRow;
 use crate::plan::{
     ColumnSource, ConflictPlan, InsertRows, ModifyAction, ModifyPlan, Plan, RowExprs, TargetRows,
 };
@@ -307,7 +311,8 @@ impl Change<'_, '_> {
             let taken = bulk.write_if_full(self.modify, &self.plan.catalog, self.cx).await?;
             return taken.map_or(Ok(()), |taken| Err(taken.error));
         }
-        let unheard = self.modify.returning.is_none() && self.modify.triggers.is_empty();
+        let unheard =
+            self.modify.returning.is_none() && self.modify.triggers.is_empty() && !self.checks_written();
         if self.affected >= FEW_ROWS && on_conflict.is_none() && unheard && !self.shares_keys() {
             self.bulk = Some(BulkRows::new(&self.cx.node.db, self.modify));
         }
@@ -343,11 +348,15 @@ impl Change<'_, '_> {
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
         if !self.modify.triggers.is_empty() {
+            if self.modify.is_instead() {
+                return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
+            }
             match self.before_row(TriggerEvent::Insert, None, Some(values)).await? {
                 Some(row) => values = row,
                 None => return Ok(()),
             }
         }
+        self.check_new_row(CheckedRow::Inserted, &mut values).await?;
         constraint::complete_row(self.modify, &self.eval, &mut values)?;
         let row_id = if self.codec().has_row_id() { self.cx.node.next_row_id().await? } else { 0 };
         if let Some(bulk) = &mut self.bulk {
@@ -364,6 +373,7 @@ impl Change<'_, '_> {
             return Box::pin(self.on_conflict(&values, existing, on_conflict)).await;
         }
         self.write_new(&key, &values).await?;
+        self.check_row(CheckedRow::Written, &values).await?;
         self.check_references(None, &values).await?;
         self.keep_for_triggers(TriggerEvent::Insert, None, Some(&values))?;
         let xmax = self.xmax(Oid::NONE);
@@ -379,6 +389,11 @@ impl Change<'_, '_> {
     /// tables; a buffer that grew too large goes to the range.
     async fn changed(&mut self, change: RowChange, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
         self.cx.txn.tally.add(&self.modify.codec, self.cx.info, change);
+        self.count(values, elsewhere).await
+    }
+
+    /// The same, without the statistics of a table.
+    async fn count(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
         self.affected += 1;
         match &self.modify.returning {
             None => {}
@@ -574,6 +589,9 @@ impl Change<'_, '_> {
     async fn remove(&mut self, key: &Key, mut row: Vec<Datum>) -> Result<()> {
         let elsewhere = row.split_off(self.codec().width());
         if !self.modify.triggers.is_empty() {
+            if self.modify.is_instead() {
+                return Box::pin(self.instead(TriggerEvent::Delete, Some(&row), None, &elsewhere)).await;
+            }
             if self.before_row(TriggerEvent::Delete, Some(&row), None).await?.is_none() {
                 return Ok(());
             }
@@ -618,12 +636,17 @@ impl Change<'_, '_> {
         elsewhere: &[Datum],
     ) -> Result<()> {
         if !self.modify.triggers.is_empty() {
+            if self.modify.is_instead() {
+                return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))
+                    .await;
+            }
             match self.before_row(TriggerEvent::Update, Some(old), Some(values)).await? {
                 Some(row) => values = row,
                 None => return Ok(()),
             }
             self.check_untouched(key, "updated")?;
         }
+        self.check_new_row(CheckedRow::Updated, &mut values).await?;
         constraint::complete_row(self.modify, &self.eval, &mut values)?;
         let codec = self.codec();
         let new_key = match codec.has_row_id() {
@@ -645,6 +668,7 @@ impl Change<'_, '_> {
             self.cx.txn.open(self.cx.node).moved(key.clone(), new_key.clone());
             self.write_new(&new_key, &values).await?;
         }
+        self.check_row(CheckedRow::Written, &values).await?;
         self.check_references(Some(old), &values).await?;
         self.keep_for_triggers(TriggerEvent::Update, Some(old), Some(&values))?;
         self.changed(RowChange::Update, &values, elsewhere).await?;

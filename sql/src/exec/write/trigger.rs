@@ -21,8 +21,19 @@ impl Change<'_, '_> {
         old: Option<&[Datum]>,
         new: Option<Vec<Datum>>,
     ) -> Result<Option<Vec<Datum>>> {
+        self.pass_row(Timing::Before, event, old, new).await
+    }
+
+    /// Hands a row from trigger to trigger: those BEFORE its change, or INSTEAD OF it.
+    pub(super) async fn pass_row(
+        &mut self,
+        timing: Timing,
+        event: Event,
+        old: Option<&[Datum]>,
+        new: Option<Vec<Datum>>,
+    ) -> Result<Option<Vec<Datum>>> {
         let mut row = new;
-        for trigger in self.firing(Timing::Before, true, event) {
+        for trigger in self.firing(timing, true, event) {
             match self.fire(&trigger, event, old, row.as_deref()).await? {
                 Returned::Nothing | Returned::Value(Datum::Null) => return Ok(None),
                 Returned::Record(record) if record.is_null => return Ok(None),
@@ -269,7 +280,7 @@ fn variables(
     };
     let texts = [
         ("tg_name", trigger.name.as_str()),
-        ("tg_when", if trigger.timing == Timing::Before { "BEFORE" } else { "AFTER" }),
+        ("tg_when", trigger.timing.words()),
         ("tg_level", if trigger.each_row { "ROW" } else { "STATEMENT" }),
         ("tg_op", event),
         ("tg_relname", &table.name),

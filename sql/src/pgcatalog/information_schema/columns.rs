@@ -5,6 +5,7 @@ use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{Column, Identity, TableDescriptor, virtual_tables};
 use crate::pgcatalog::expression::{self, Kind, Style};
+use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{CatalogCx, types};
 use crate::privilege::builtin::is_secret;
 use crate::registry::Registry;
@@ -229,9 +230,12 @@ pub(in crate::pgcatalog) fn columns(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for view in own_views(cx) {
         let all = sees(cx, ObjectKind::Table, view.owner, view.acl.as_ref(), wanted);
-        let schema = optional(names.schema(view.schema));
-        let seen = view.columns.iter().filter(|c| all || sees_column(cx, view.owner, c, wanted));
-        rows.extend(seen.map(|c| plain(cx, schema.clone(), &view.name, c, false).row(cx)));
+        let table = view.as_table();
+        let seen = table.columns.iter().filter(|c| all || sees_column(cx, view.owner, c, wanted));
+        rows.extend(seen.map(|c| {
+            let updatable = updatable::column(&names, view.oid, c.number, Triggers::Ignored);
+            Shown { updatable, ..of_table(cx, &table, c) }.row(cx)
+        }));
     }
     Ok(rows)
 }

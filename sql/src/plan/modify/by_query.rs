@@ -5,6 +5,7 @@
 //! their expressions it is a column of range 0 whose number is above the table's.
 
 use crate::bind::system_column_type;
+use crate::catalog::Descriptor;
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
@@ -205,7 +206,10 @@ pub(super) fn target_query(modify: &Modify, elsewhere: Elsewhere, around: Around
     let mut query = modify.query.clone();
     let extras = elsewhere.columns.len();
     let own = query.ranges[0].columns.iter().map(|c| target_column(c.number, c.ty));
-    let key = target_column(ROW_KEY, TypeRef::of(Oid::BYTEA));
+    let key = match is_of_view(modify) {
+        true => Expr::constant(Datum::Null, TypeRef::of(Oid::BYTEA)),
+        false => target_column(ROW_KEY, TypeRef::of(Oid::BYTEA)),
+    };
     let columns = std::iter::once(key).chain(own).chain(elsewhere.columns);
     query.targets = columns.map(Target::of).collect();
     let mut recheck = query.clone();
@@ -258,5 +262,10 @@ pub(super) fn row_exprs(
 
 /// Whether the rows of a modification can be found without a query of their own.
 pub(super) fn is_plain(modify: &Modify) -> bool {
-    matches!(modify.query.from[..], [] | [FromItem::Range(TARGET)])
+    matches!(modify.query.from[..], [] | [FromItem::Range(TARGET)]) && !is_of_view(modify)
+}
+
+/// The rows of a view have no keys, and only its query finds them.
+fn is_of_view(modify: &Modify) -> bool {
+    matches!(*modify.table, Descriptor::View(_))
 }

@@ -1,23 +1,35 @@
 //! The triggers of a table, each with its function's body, and its WHEN: compiled over the row as it was, then the row as
 //! it is to be.
 
-use super::TriggerPlan;
+use super::{ModifyPlan, TriggerPlan};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{FromIndex, Query};
 use crate::plan::RoutineBody;
 use crate::plan::table_read::slot_of;
+use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, bind, parse};
 use std::sync::Arc;
 
-/// Those that run in the session, by name.
+impl ModifyPlan {
+    /// Whether the target is a view, whose triggers run in place of the changes.
+    pub fn is_instead(&self) -> bool {
+        self.triggers.iter().any(|plan| plan.trigger.timing == TriggerTiming::InsteadOf)
+    }
+}
+
+/// Those that run in the session, by name. Those INSTEAD OF a change keep it from happening even where they do not run.
 pub(crate) fn plans(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
     is_replica: bool,
 ) -> Result<Vec<Arc<TriggerPlan>>> {
-    let mut triggers: Vec<&Trigger> = table.triggers.iter().filter(|t| t.runs(is_replica)).collect();
+    let mut triggers: Vec<&Trigger> = table
+        .triggers
+        .iter()
+        .filter(|t| t.runs(is_replica) || t.timing == TriggerTiming::InsteadOf)
+        .collect();
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     let plan = |trigger: &Trigger| {
         let function = catalog.function(trigger.function);

@@ -18,6 +18,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if let Some(altered) = policy::alter(c)? {
         return Ok(Some(altered));
     }
+    if let Some(altered) = super::trigger::alter(c)? {
+        return Ok(Some(altered));
+    }
     if c.take(&["large", "object"]) {
         let number = c.number()?;
         c.expect(&["owner", "to"])?;

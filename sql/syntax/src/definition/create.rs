@@ -133,7 +133,7 @@ fn extension(c: &mut Cursor<'_>) -> Result<Definition> {
 fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definition> {
     let name = c.object_name()?;
     let columns = column_names(c)?;
-    let options = if c.take(&["with"]) { options(c)? } else { vec![] };
+    let mut options = if c.take(&["with"]) { options(c)? } else { vec![] };
     c.expect(&["as"])?;
     let mut end = c.tokens.len();
     let ends_with = |words: &[&str]| {
@@ -150,18 +150,14 @@ fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definit
         &["with", "local", "check", "option"],
     ];
     let check_option = forms.iter().find(|words| ends_with(words));
-    end -= check_option.map_or(0, |words| words.len());
+    if let Some(words) = check_option {
+        end -= words.len();
+        let reach = if words.contains(&"local") { "local" } else { "cascaded" };
+        options.push(("check_option".to_owned(), reach.to_owned()));
+    }
     let query = query(c, end)?;
     c.at = c.tokens.len();
-    Ok(Definition::CreateView(CreateView {
-        name,
-        or_replace,
-        temporary,
-        columns,
-        options,
-        query,
-        check_option: check_option.is_some(),
-    }))
+    Ok(Definition::CreateView(CreateView { name, or_replace, temporary, columns, options, query }))
 }
 
 /// `[(a, b)]`.

@@ -1,4 +1,4 @@
-//! CREATE TRIGGER.
+//! CREATE and ALTER TRIGGER.
 
 use super::{Definition, create, option_value};
 use crate::cursor::Cursor;
@@ -41,8 +41,8 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Defi
         TriggerTiming::After
     } else if c.take(&["before"]) {
         TriggerTiming::Before
-    } else if c.word() == Some("instead") {
-        return Err(SqlError::not_built("INSTEAD OF triggers"));
+    } else if c.take(&["instead", "of"]) {
+        TriggerTiming::InsteadOf
     } else {
         return Err(c.error());
     };
@@ -91,6 +91,21 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Defi
     })))
 }
 
+/// What follows ALTER; `None`: it is no trigger.
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+    if !c.take(&["trigger"]) {
+        return Ok(None);
+    }
+    let name = c.ident()?;
+    c.expect(&["on"])?;
+    let table = c.object_name()?;
+    if matches!(c.word(), Some("depends" | "no")) {
+        return Err(SqlError::not_built("ALTER TRIGGER ... DEPENDS ON EXTENSION"));
+    }
+    c.expect(&["rename", "to"])?;
+    Ok(Some(Definition::RenameTrigger { name, table, to: c.ident()? }))
+}
+
 fn events(c: &mut Cursor<'_>) -> Result<(Vec<TriggerEvent>, Vec<Ident>)> {
     const WORDS: [(&str, TriggerEvent); 4] = [
         ("insert", TriggerEvent::Insert),
@@ -102,10 +117,15 @@ fn events(c: &mut Cursor<'_>) -> Result<(Vec<TriggerEvent>, Vec<Ident>)> {
     loop {
         let found = WORDS.iter().find(|(word, _)| c.take(&[word]));
         let (_, event) = found.ok_or_else(|| c.error())?;
-        events.push(*event);
         if *event == TriggerEvent::Update && c.take(&["of"]) {
             columns = c.list(Cursor::ident)?;
         }
+        if events.contains(event) {
+            let message =
+                c.error().message().replacen("syntax error", "duplicate trigger events specified", 1);
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(c.offset()));
+        }
+        events.push(*event);
         if !c.take(&["or"]) {
             return Ok((events, columns));
         }

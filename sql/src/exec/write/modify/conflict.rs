@@ -4,6 +4,7 @@ use super::Change;
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::exec::write::exclusion::Candidate;
+use crate::ir::CheckedRow;
 use crate::plan::{ConflictPlan, ConflictUpdate};
 use crate::table::TableCodec;
 use crate::types::Datum;
@@ -100,6 +101,7 @@ impl Change<'_, '_> {
         {
             return Ok(());
         }
+        self.check_row(CheckedRow::Conflicting, &existing).await?;
         let mut values = existing.clone();
         for (column, value) in columns.iter().zip(self.row_values(set, &both).await?) {
             values[*column] = value;

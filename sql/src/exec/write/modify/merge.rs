@@ -2,6 +2,7 @@
 
 use super::Change;
 use super::targets::Targets;
+use crate::ir::CheckedRow;
 use crate::plan::{MergeStep, MergeStepAction, TargetRows};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
@@ -55,8 +56,12 @@ impl Change<'_, '_> {
         let (old, elsewhere) = row.split_at(self.codec().width());
         match &step.action {
             MergeStepAction::Nothing | MergeStepAction::Insert { .. } => Ok(()),
-            MergeStepAction::Delete => self.remove(key, row.to_vec()).await,
+            MergeStepAction::Delete => {
+                self.check_row(CheckedRow::MatchedToDelete, old).await?;
+                self.remove(key, row.to_vec()).await
+            }
             MergeStepAction::Update { columns, values } => {
+                self.check_row(CheckedRow::MatchedToUpdate, old).await?;
                 let mut new = old.to_vec();
                 for (column, value) in columns.iter().zip(self.row_values(values, row).await?) {
                     new[*column] = value;

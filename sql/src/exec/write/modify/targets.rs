@@ -216,6 +216,10 @@ impl Change<'_, '_> {
     /// Locks rows that a query found: key, columns, what came from elsewhere. A row that changed since
     /// the snapshot is looked for again, in its newest version.
     async fn lock_found(&mut self, query: &TargetQuery, found: Vec<Vec<Datum>>) -> Result<Batch> {
+        if self.modify.is_instead() {
+            // The rows of a view have no keys to lock.
+            return Ok(found.iter().map(|row| (Key::default(), self.whole(row))).collect());
+        }
         let mut kept = Vec::with_capacity(found.len());
         for row in found {
             // An outer join may find no row of the target.

@@ -1,0 +1,329 @@
+//! INSERT, UPDATE and DELETE through views. The statement is bound over the view's own columns, and then made one over
+//! the relation beneath, view after view, until that is a table or a view with a trigger INSTEAD OF the change.
+
+use super::assign::refuse_update;
+use super::conflict::Inference;
+use super::security::{both, guarded, with_rights_of};
+use super::updatable::{Command, Layer, TARGET, substitute, target_column};
+use super::{BindContext, Binder, ParamTypes, bind_expr_text};
+use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
+use crate::ir::{
+    CheckedRow, ConflictAction, Expr, ExprKind, FromIndex, FromKind, GivenSlot, InsertSource, Modify,
+    ModifyKind, OnConflict, RowCheck, Target, TargetUse, rewrite,
+};
+use crate::privilege::need::target_use;
+use crate::types::Datum;
+use crate::words::{Privileges, TriggerEvent};
+use crate::{Result, SqlError, SqlState};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The range of an INSERT that ON CONFLICT knows as `excluded`.
+const EXCLUDED: FromIndex = FromIndex(1);
+
+impl Binder<'_> {
+    /// Leads a modification down to what is really changed. The answer is the last view on the way.
+    pub(super) fn through_views(
+        &mut self,
+        modify: &mut Modify,
+        mut inference: Option<Inference>,
+    ) -> Result<Option<Arc<Descriptor>>> {
+        if !matches!(*modify.table, Descriptor::View(_)) {
+            return Ok(None);
+        }
+        if modify.current_of.is_some() {
+            let message = "WHERE CURRENT OF on a view is not implemented";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        modify.uses.push(self.written_use(modify, inference.as_ref()));
+        let (mut last, mut cascades) = (None, false);
+        loop {
+            let descriptor = modify.table.clone();
+            let Descriptor::View(view) = &*descriptor else { break };
+            if view.has_instead_of(command_of(modify).1) {
+                self.stop_at(modify, view, &descriptor)?;
+                break;
+            }
+            let layer = self.layer(view, &descriptor, command_of(modify).0)?;
+            self.fill_view_defaults(modify, view)?;
+            self.descend(modify, view, &layer, inference.as_mut())?;
+            let is_checked = cascades || view.check_option().is_some();
+            cascades |= view.check_option() == Some(CheckOption::Cascaded);
+            if let Some(filter) = layer.filter {
+                keep_to(modify, view, filter, is_checked);
+            }
+            last = Some(descriptor);
+        }
+        if let (Some(inference), Some(table)) = (&inference, modify.table.as_table())
+            && let ModifyKind::Insert { on_conflict: Some(on_conflict), .. } = &mut modify.kind
+        {
+            on_conflict.arbiter = Some(self.arbiter(&table, inference)?);
+        }
+        Ok(last)
+    }
+
+    /// What the statement asks of the view that it names.
+    fn written_use(&self, modify: &Modify, inference: Option<&Inference>) -> TargetUse {
+        let mut used = target_use(self.catalog, self.role, modify);
+        if let Some(Inference { keys, condition }) = inference {
+            used.privileges = used.privileges.with(Privileges::SELECT);
+            keys.iter().chain(condition).for_each(|e| e.walk(&mut |e| used.read.extend(target_column(e, 0))));
+        }
+        used
+    }
+
+    /// The view stays the target: the rows to change are those that it shows.
+    fn stop_at(
+        &mut self,
+        modify: &mut Modify,
+        view: &ViewDescriptor,
+        descriptor: &Arc<Descriptor>,
+    ) -> Result<()> {
+        modify.query.ranges[0].kind = match modify.kind {
+            ModifyKind::Insert { .. } => FromKind::Given(GivenSlot::Target),
+            _ => self.view("", view, descriptor)?.0,
+        };
+        Ok(())
+    }
+
+    fn layer(
+        &mut self,
+        view: &ViewDescriptor,
+        descriptor: &Arc<Descriptor>,
+        command: Command,
+    ) -> Result<Layer> {
+        let mut layer = Layer::of(self.view_query(view)?)?.map_err(|why| why.error(&view.name, command))?;
+        if let Some(why) = layer.unwritable().filter(|_| command != Command::Delete) {
+            return Err(why.error(&view.name, command));
+        }
+        layer.columns.iter_mut().chain(&mut layer.filter).try_for_each(|e| with_rights_of(e, descriptor))?;
+        Ok(layer)
+    }
+
+    fn view_default(&self, column: &Column) -> Result<Option<Expr>> {
+        let Some(text) = &column.default else { return Ok(None) };
+        let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
+        let mut cx = BindContext { catalog, search_path, session, params: &mut ParamTypes::default() };
+        bind_expr_text(&mut cx, text, None, Some(column.ty)).map(Some)
+    }
+
+    /// The view's defaults go before those beneath it. SET knows only the view's: without one, DEFAULT is null.
+    fn fill_view_defaults(&self, modify: &mut Modify, view: &ViewDescriptor) -> Result<()> {
+        for (number, value) in set_of(&mut modify.kind).iter_mut().filter(|(_, value)| is_default(value)) {
+            let column = column_of(&view.columns, *number)?;
+            *value = self.view_default(column)?.unwrap_or_else(|| Expr::constant(Datum::Null, column.ty));
+        }
+        let ModifyKind::Insert { columns, source, .. } = &mut modify.kind else { return Ok(()) };
+        for column in &view.columns {
+            let Some(default) = self.view_default(column)? else { continue };
+            match (columns.iter().position(|number| *number == column.number), &mut *source) {
+                (Some(at), InsertSource::Values(rows)) => {
+                    let values = rows.iter_mut().filter_map(|row| row.get_mut(at));
+                    values.filter(|value| is_default(value)).for_each(|value| value.clone_from(&default));
+                }
+                (Some(_), _) => {}
+                (None, source) => {
+                    columns.push(column.number);
+                    add_value(source, default)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the modification of a view one of the relation beneath it.
+    fn descend(
+        &mut self,
+        modify: &mut Modify,
+        view: &ViewDescriptor,
+        layer: &Layer,
+        inference: Option<&mut Inference>,
+    ) -> Result<()> {
+        refuse_computed(modify, view, layer)?;
+        let base = layer.base.as_table().ok_or_else(|| SqlError::internal("a view of no relation"))?;
+        let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
+        let mut change = |e: &mut Expr, depth| match &e.kind {
+            ExprKind::Column(c) if is_insert && c.range == EXCLUDED => {
+                substitute(e, depth, EXCLUDED, &layer.columns)
+            }
+            _ => substitute(e, depth, TARGET, &layer.columns),
+        };
+        change_exprs(modify, &mut change)?;
+        for e in inference.into_iter().flat_map(|it| it.keys.iter_mut().chain(&mut it.condition)) {
+            rewrite::expr(e, 0, &mut change)?;
+        }
+        self.assign_beneath(&mut modify.kind, view, layer, &base)?;
+        let own = if is_insert { modify.query.ranges.len() } else { 1 };
+        for range in &mut modify.query.ranges[..own] {
+            range.columns = self.table_columns("", &base);
+            range.kind = match layer.is_family && !is_insert {
+                true => FromKind::Family(layer.base.clone()),
+                false => FromKind::Table(layer.base.clone()),
+            };
+        }
+        modify.query.ranges[0].alias.clone_from(&base.name);
+        modify.table = layer.base.clone();
+        let beneath = modify.uses.last().map(|above| {
+            let mapped =
+                |columns: &BTreeSet<i16>| columns.iter().filter_map(|n| layer.beneath(*n).ok()).collect();
+            TargetUse {
+                relation: layer.base.clone(),
+                role: view.acts_as(self.session.role),
+                privileges: above.privileges,
+                read: layer.read.clone(),
+                inserted: mapped(&above.inserted),
+                updated: mapped(&above.updated),
+            }
+        });
+        modify.uses.extend(beneath);
+        Ok(())
+    }
+
+    /// Gives the values to the columns of the base, which may ask more of them: a view's column has no domain.
+    fn assign_beneath(
+        &mut self,
+        kind: &mut ModifyKind,
+        view: &ViewDescriptor,
+        layer: &Layer,
+        base: &TableDescriptor,
+    ) -> Result<()> {
+        let mut taken = BTreeSet::new();
+        for (number, value) in set_of(kind) {
+            let (own, column) = (column_of(&view.columns, *number)?, take(layer, base, *number, &mut taken)?);
+            refuse_update(column)?;
+            self.fit(value, own, column)?;
+            *number = column.number;
+        }
+        let ModifyKind::Insert { columns, source, overriding, .. } = kind else { return Ok(()) };
+        taken.clear();
+        for (at, number) in columns.iter_mut().enumerate() {
+            let (own, column) = (column_of(&view.columns, *number)?, take(layer, base, *number, &mut taken)?);
+            let values: Vec<&mut Expr> = match &mut *source {
+                InsertSource::DefaultValues => vec![],
+                InsertSource::Values(rows) => rows.iter_mut().filter_map(|row| row.get_mut(at)).collect(),
+                InsertSource::Query(query) => {
+                    query.targets.get_mut(at).map(|t| &mut t.expr).into_iter().collect()
+                }
+            };
+            values.into_iter().try_for_each(|value| self.fit(value, own, column))?;
+            *number = column.number;
+        }
+        self.check_generated(base, columns, source, *overriding)
+    }
+
+    fn fit(&mut self, value: &mut Expr, own: &Column, beneath: &Column) -> Result<()> {
+        if own.ty.oid != beneath.ty.oid && !is_default(value) {
+            *value = self.assign(value.clone(), beneath.ty, Some(&beneath.name))?;
+        }
+        Ok(())
+    }
+}
+
+fn command_of(modify: &Modify) -> (Command, TriggerEvent) {
+    match modify.kind {
+        ModifyKind::Insert { .. } => (Command::Insert, TriggerEvent::Insert),
+        ModifyKind::Update { .. } => (Command::Update, TriggerEvent::Update),
+        ModifyKind::Delete => (Command::Delete, TriggerEvent::Delete),
+        ModifyKind::Merge(_) => (Command::Merge, TriggerEvent::Update),
+    }
+}
+
+fn is_default(value: &Expr) -> bool {
+    matches!(value.kind, ExprKind::Default)
+}
+
+fn column_of(columns: &[Column], number: i16) -> Result<&Column> {
+    let column = usize::try_from(number - 1).ok().and_then(|at| columns.get(at));
+    column.ok_or_else(|| SqlError::internal("column number without column"))
+}
+
+/// The SET of an UPDATE or of ON CONFLICT.
+fn set_of(kind: &mut ModifyKind) -> &mut [(i16, Expr)] {
+    match kind {
+        ModifyKind::Update { set }
+        | ModifyKind::Insert {
+            on_conflict: Some(OnConflict { action: ConflictAction::Update { set, .. }, .. }),
+            ..
+        } => set,
+        _ => &mut [],
+    }
+}
+
+/// The column of the base that a column of the view is; 42601 if that has its value already.
+fn take<'t>(
+    layer: &Layer,
+    base: &'t TableDescriptor,
+    number: i16,
+    taken: &mut BTreeSet<i16>,
+) -> Result<&'t Column> {
+    let column = column_of(&base.columns, layer.beneath(number).map_err(SqlError::internal)?)?;
+    if !taken.insert(column.number) {
+        let message = format!("multiple assignments to same column \"{}\"", column.name);
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+    }
+    Ok(column)
+}
+
+/// 0A000 for the first column that gets a value and is none of the base.
+fn refuse_computed(modify: &mut Modify, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
+    let mut given: BTreeSet<i16> = set_of(&mut modify.kind).iter().map(|(number, _)| *number).collect();
+    let mut doing = "update";
+    if let ModifyKind::Insert { columns, .. } = &modify.kind {
+        given.extend(columns);
+        doing = "insert into";
+    }
+    for number in given {
+        if let Err(why) = layer.beneath(number) {
+            let column = &column_of(&view.columns, number)?.name;
+            let message = format!("cannot {doing} column \"{column}\" of view \"{}\"", view.name);
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(why));
+        }
+    }
+    Ok(())
+}
+
+/// Gives each new row one more value.
+fn add_value(source: &mut InsertSource, value: Expr) -> Result<()> {
+    match source {
+        InsertSource::DefaultValues => *source = InsertSource::Values(vec![vec![value]]),
+        InsertSource::Values(rows) => rows.iter_mut().for_each(|row| row.push(value.clone())),
+        InsertSource::Query(query) => {
+            // It must have no part in DISTINCT or GROUP BY.
+            rewrite::shift_ctes(query, 1)?;
+            **query = std::mem::take(&mut **query).under(vec![]);
+            query.targets.push(Target::of(value));
+        }
+    }
+    Ok(())
+}
+
+/// Only rows that the view shows are changed; `is_checked`: it has to show those that are written, too.
+fn keep_to(modify: &mut Modify, view: &ViewDescriptor, filter: Expr, is_checked: bool) {
+    if is_checked && !matches!(modify.kind, ModifyKind::Delete) {
+        // The innermost view is the first to complain.
+        let check =
+            RowCheck { row: CheckedRow::Written, name: Some(view.name.clone()), condition: filter.clone() };
+        modify.row_checks.insert(0, check);
+    }
+    if !matches!(modify.kind, ModifyKind::Insert { .. }) {
+        let own = modify.query.filter.take();
+        modify.query.filter =
+            Some(if view.is_security_barrier() { guarded(filter, own) } else { both(filter, own) });
+    }
+}
+
+/// Changes every expression that can read the target. WITH queries and the source of an INSERT cannot.
+fn change_exprs(modify: &mut Modify, change: rewrite::Change<'_>) -> Result<()> {
+    let ctes = std::mem::take(&mut modify.query.ctes);
+    rewrite::query(&mut modify.query, 0, change)?;
+    modify.query.ctes = ctes;
+    if let ModifyKind::Insert { on_conflict: Some(on_conflict), .. } = &mut modify.kind
+        && let ConflictAction::Update { filter: Some(filter), .. } = &mut on_conflict.action
+    {
+        rewrite::expr(filter, 0, change)?;
+    }
+    let set = set_of(&mut modify.kind).iter_mut().map(|(_, value)| value);
+    let returning = modify.returning.iter_mut().map(|target| &mut target.expr);
+    let checks = modify.row_checks.iter_mut().map(|check| &mut check.condition);
+    set.chain(returning).chain(checks).try_for_each(|e| rewrite::expr(e, 0, change))
+}

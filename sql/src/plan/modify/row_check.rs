@@ -1,0 +1,26 @@
+//! What policies and the check options of views ask of a row.
+
+use super::by_query::expanded;
+use super::{RowCompiler, RowExprs};
+use crate::Result;
+use crate::ir::{CheckedRow, RowCheck};
+
+/// One check, ready to run.
+#[derive(Debug)]
+pub struct RowCheckPlan {
+    pub row: CheckedRow,
+    /// The view or the policy that the error names.
+    pub name: Option<String>,
+    /// A single expression over the table's row.
+    pub condition: RowExprs,
+}
+
+impl RowCompiler<'_> {
+    pub(super) fn row_checks(&self) -> Result<Vec<RowCheckPlan>> {
+        let plan = |check: &RowCheck| {
+            let condition = self.row_exprs(expanded(self.modify, vec![check.condition.clone()])?, &[])?;
+            Ok(RowCheckPlan { row: check.row, name: check.name.clone(), condition })
+        };
+        self.modify.row_checks.iter().map(plan).collect()
+    }
+}
