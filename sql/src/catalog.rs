@@ -3,7 +3,7 @@
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `family`: tables below others; `partitions`: their bounds as SQL; `collations`.
+//! - `rows`: types whose values are rows; `family`: tables below others; `inherited`: what they have from them; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
 //! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
@@ -18,11 +18,11 @@ pub mod descriptor;
 mod family;
 pub(crate) mod feature;
 mod history;
+mod inherited;
 pub(crate) mod kept_text;
 pub(crate) mod keys;
 mod naming;
 mod overlay;
-mod partitions;
 mod references;
 mod rights;
 mod rows;
@@ -43,7 +43,6 @@ pub use keys::key_kind;
 pub(crate) use keys::{has_key, has_nested_key, storage_of};
 pub(crate) use naming::{LONGEST_NAME, made_up_names};
 pub use overlay::{Change, TxnCatalog};
-pub(crate) use partitions::within;
 pub use references::KeyOfTable;
 pub(crate) use rows::domain_row;
 pub(crate) use sequences::retyped as retyped_sequence;

@@ -4,6 +4,7 @@
 //! - `statement`: which function runs which statement. `binding`: its types and expressions.
 //! - `change`: writing descriptors and their names; waiting for users of a table.
 //! - one file per kind of object; `alter`, `column`, `retype` and `rename` for what happens to relations later.
+//! - `partition`, `inherit`: tables below others; `family`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
 //! - `hint`: what is said about storage and replicas, and changes no answer.
@@ -22,6 +23,7 @@ mod alter;
 mod binding;
 mod cast;
 mod change;
+mod check;
 mod cluster;
 mod collation;
 mod column;
@@ -35,12 +37,14 @@ mod drop;
 mod duplicate;
 mod exclusion;
 mod extension;
+mod family;
 mod fill;
 mod foreign_key;
 mod function;
 mod grant;
 mod hint;
 mod index;
+mod inherit;
 mod large_object;
 mod like;
 mod migrate;

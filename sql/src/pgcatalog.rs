@@ -58,7 +58,6 @@ pub(crate) use expression::{condition, query_expression};
 pub(crate) use index::{class_for, class_of, class_shown, operator_family};
 pub use kept::CatalogShelf;
 pub(crate) use kept::{CatalogRows, KeyValues};
-pub(crate) use partition::range_end;
 pub(super) use views::{bound_view, builtin_index_definition, view_definition};
 
 use crate::Oid;

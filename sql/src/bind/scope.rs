@@ -175,6 +175,14 @@ pub(crate) fn system_column_type(number: i16) -> Option<TypeRef> {
     SYSTEM_COLUMNS.iter().find(|c| c.1 == number).map(|c| TypeRef::of(c.2))
 }
 
+pub(crate) fn system_column_number(name: &str) -> Option<i16> {
+    SYSTEM_COLUMNS.iter().find(|c| c.0 == name).map(|c| c.1)
+}
+
+pub(crate) fn system_column_name(number: i16) -> Option<&'static str> {
+    SYSTEM_COLUMNS.iter().find(|c| c.1 == number).map(|c| c.0)
+}
+
 impl Binder<'_> {
     pub(super) fn push_level(&mut self) {
         self.levels.push(Level::default());

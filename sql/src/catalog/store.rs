@@ -324,15 +324,25 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         // One per table.
         Descriptor::Successor(d) => ("successor", d.table.schema),
     };
-    let mut key = KeyWriter::table(DESCRIPTORS, 1);
-    key.push_u32(descriptor.database().0, ColumnOrder::KEY);
-    key.push_text(class, ColumnOrder::KEY)?;
-    key.push_u32(schema.0, ColumnOrder::KEY);
-    key.push_text(descriptor.name(), ColumnOrder::KEY)?;
+    let mut key = name_of(descriptor.database(), class, schema, descriptor.name())?;
     if let Descriptor::Function(function) = descriptor {
         function.arg_types().iter().for_each(|ty| key.push_u32(ty.0, ColumnOrder::KEY));
     }
     Ok(key.finish())
+}
+
+/// `name_key` of a relation.
+pub(crate) fn relation_name_key(database: Oid, schema: Oid, name: &str) -> Result<Vec<u8>> {
+    Ok(name_of(database, "relation", schema, name)?.finish())
+}
+
+fn name_of(database: Oid, class: &str, schema: Oid, name: &str) -> Result<KeyWriter> {
+    let mut key = KeyWriter::table(DESCRIPTORS, 1);
+    key.push_u32(database.0, ColumnOrder::KEY);
+    key.push_text(class, ColumnOrder::KEY)?;
+    key.push_u32(schema.0, ColumnOrder::KEY);
+    key.push_text(name, ColumnOrder::KEY)?;
+    Ok(key)
 }
 
 /// Key of a counter's row.

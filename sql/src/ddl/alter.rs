@@ -4,14 +4,14 @@
 use super::dependency::{self, Object};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
-    change, cluster, column, constraint, drop, foreign_key, hint, index, owner, partition, rename, role,
-    sequence, table, trigger, typed, view,
+    change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, owner,
+    partition, rename, role, sequence, table, trigger, typed, view,
 };
-use crate::catalog::Descriptor;
+use crate::catalog::{Descriptor, Persistence, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::parse::access::RoleName;
-use crate::parse::definition::{AlterAction, ObjectKind};
+use crate::parse::definition::{AlterAction, Detaching, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use txn::TableMode;
@@ -20,6 +20,7 @@ pub(super) async fn relation(
     kind: ObjectKind,
     name: &ObjectName,
     if_exists: bool,
+    only: bool,
     actions: &[AlterAction],
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
@@ -29,7 +30,10 @@ pub(super) async fn relation(
         found => found?,
     };
     let Some(found) = found else { return missing(no_relation(name, cx), if_exists, cx) };
-    refuse_kind(kind, &found)?;
+    // ALTER INDEX renames any relation.
+    if kind != ObjectKind::Index || !matches!(actions, [AlterAction::Rename(_)]) {
+        refuse_kind(kind, &found)?;
+    }
     let owner = drop::owner_of(&found, cx.txn.catalog().snapshot());
     change::require_owner(cx, dependency::kind_word(&found), found.name(), owner)?;
     let mut ordered: Vec<&AlterAction> = actions.iter().collect();
@@ -41,19 +45,19 @@ pub(super) async fn relation(
     for action in ordered {
         let oid = found.oid();
         if let Some(table) = cx.txn.catalog().snapshot().table(oid).cloned() {
-            partition::refuse_change(&table, action)?;
             typed::refuse_change(&table, action)?;
             change::refuse_waiting(cx, &table, "ALTER TABLE")?;
             match action {
-                AlterAction::ValidateConstraint(_) | AlterAction::SetType { .. } => {
+                AlterAction::ValidateConstraint(_)
+                | AlterAction::SetType { .. }
+                | AlterAction::Attach { .. }
+                | AlterAction::Detach { how: Detaching::Concurrently | Detaching::Finalize, .. } => {
                     change::exclude_definitions(cx, &table).await?;
                 }
                 _ => change::exclude_users(cx, &table).await?,
             }
         }
-        if !any_relation(oid, action, cx).await? {
-            one(oid, action, cx).await?;
-        }
+        apply(oid, action, only, cx).await?;
     }
     Ok(())
 }
@@ -64,13 +68,29 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
     match action {
         AlterAction::DropColumn { .. }
         | AlterAction::DropConstraint { .. }
-        | AlterAction::Default { value: None, .. } => 0,
+        | AlterAction::Default { value: None, .. }
+        | AlterAction::NotNull { on: false, .. }
+        | AlterAction::DropIdentity { .. }
+        | AlterAction::DropExpression { .. } => 0,
         AlterAction::SetType { .. } => 1,
         AlterAction::AddColumn { .. } => 2,
         AlterAction::Default { .. } | AlterAction::NotNull { .. } => 3,
         AlterAction::AddConstraint { .. } => 5,
         _ => 4,
     }
+}
+
+/// The words of an action that neither a materialized view nor another kind of relation takes.
+fn for_tables_only(action: &AlterAction) -> Option<&'static str> {
+    Some(match action {
+        AlterAction::Inherit(_) => "INHERIT",
+        AlterAction::NoInherit(_) => "NO INHERIT",
+        AlterAction::Attach { .. } => "ATTACH PARTITION",
+        AlterAction::Detach { .. } => "DETACH PARTITION",
+        AlterAction::Logged(true) => "SET LOGGED",
+        AlterAction::Logged(false) => "SET UNLOGGED",
+        _ => return None,
+    })
 }
 
 /// ALTER TABLE takes every relation; the other forms take their own.
@@ -96,53 +116,70 @@ fn refuse_kind(kind: ObjectKind, found: &Descriptor) -> Result<()> {
     Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
 }
 
-/// Actions that every relation takes: a new name, owner or schema. `false`: the action is another.
-async fn any_relation(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<bool> {
+/// One action on a relation that the statement has locked.
+pub(super) async fn apply(
+    oid: Oid,
+    action: &AlterAction,
+    only: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     match action {
-        AlterAction::Rename(to) => rename::relation(oid, fold(to), cx).await?,
-        AlterAction::OwnerTo(role) => set_owner(oid, role, cx).await?,
-        AlterAction::SetSchema(schema) => set_schema(oid, schema, cx).await?,
-        AlterAction::RenameColumn { name, to } => rename::column(oid, &fold(name), fold(to), cx).await?,
-        _ => return Ok(false),
+        AlterAction::Rename(to) => rename::relation(oid, fold(to), cx).await,
+        AlterAction::OwnerTo(role) => set_owner(oid, role, cx).await,
+        AlterAction::SetSchema(schema) => set_schema(oid, schema, cx).await,
+        AlterAction::RenameColumn { name, to } => rename::column(oid, &fold(name), fold(to), only, cx).await,
+        _ => one(oid, action, only, cx).await,
     }
-    Ok(true)
 }
 
-async fn one(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
+/// An action that not every kind of relation takes.
+async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     let found = found.ok_or_else(|| SqlError::internal("relation vanished during DDL"))?;
+    if let Some(words) = for_tables_only(action) {
+        family::plain_table(&found, words)?;
+    }
     let Descriptor::Table(table) = &*found else { return other(&found, action, cx).await };
     let mut table = table.clone();
     match action {
         AlterAction::AddColumn { if_not_exists, column } => {
-            return column::add(cx, table, *if_not_exists, column).await;
+            return column::add(cx, table, *if_not_exists, column, only).await;
         }
         AlterAction::DropColumn { name, if_exists, cascade } => {
-            return column::drop(cx, &table, &fold(name), *if_exists, *cascade).await;
+            return column::drop(cx, &table, &fold(name), (*if_exists, *cascade), only).await;
         }
         AlterAction::AddConstraint { constraint, not_valid } => {
-            return constraint::add(cx, oid, constraint, *not_valid, false).await;
+            return constraint::add(cx, oid, constraint, *not_valid, only).await;
         }
         AlterAction::DropConstraint { name, if_exists, cascade } => {
-            return drop_constraint(cx, oid, &fold(name), *if_exists, *cascade).await;
+            return match check::named(&table, &fold(name)) {
+                Some(found) => check::drop(cx, &table, found, only).await,
+                None => drop_key(cx, oid, &fold(name), *if_exists, *cascade).await,
+            };
         }
         AlterAction::ClusterOn(index) => return cluster::choose(&table, index.as_ref(), cx).await,
-        AlterAction::ValidateConstraint(name) => return validate(cx, oid, &fold(name)).await,
+        AlterAction::ValidateConstraint(name) => {
+            return match check::named(&table, &fold(name)) {
+                Some(found) => check::validate(cx, oid, found, only).await,
+                None => validate_key(cx, oid, &fold(name)).await,
+            };
+        }
         AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
             let timing = (*deferrable, *initially_deferred);
             return foreign_key::alter::set_deferral(cx, &table, &fold(name), timing).await;
         }
         AlterAction::RenameConstraint { name, to } => {
-            return rename::constraint(oid, &fold(name), fold(to), cx).await;
+            return rename::constraint(oid, &fold(name), fold(to), only, cx).await;
         }
         AlterAction::Default { column: Some(name), .. }
         | AlterAction::NotNull { column: Some(name), .. }
         | AlterAction::SetType { column: name, .. }
+        | AlterAction::Hint { column: name, .. }
         | AlterAction::AddIdentity { column: name, .. }
         | AlterAction::SetIdentity { column: name, .. }
         | AlterAction::DropIdentity { column: name, .. }
         | AlterAction::DropExpression { column: name, .. } => {
-            return column::alter(cx, table, &fold(name), action).await;
+            return column::alter(cx, table, &fold(name), action, only).await;
         }
         AlterAction::SetOptions(options) => {
             table::check_options(options)?;
@@ -150,18 +187,50 @@ async fn one(oid: Oid, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result
         }
         AlterAction::ResetOptions(names) => reset_options(&mut table.options, names),
         AlterAction::OfType(of) => return typed::alter(cx, table, of.as_ref()).await,
-        AlterAction::Hint { column, hint } => hint::set(cx, &mut table, &fold(column), hint)?,
+        AlterAction::Inherit(parent) => return inherit::add(cx, table, parent).await,
+        AlterAction::NoInherit(parent) => return inherit::remove(cx, table, parent).await,
+        AlterAction::Attach { table: child, bound } => {
+            return partition::attach(cx, &table, child, bound).await;
+        }
+        AlterAction::Detach { table: child, how } => return partition::detach(cx, &table, child, *how).await,
+        AlterAction::Logged(logged) => table.persistence = persistence(cx, &table, *logged)?,
         AlterAction::ReplicaIdentity { identity, index } => {
             return hint::identify(cx, table, *identity, index.as_ref().map(fold)).await;
         }
         AlterAction::RowSecurity { force: false, on } => table.row_security.enabled = *on,
         AlterAction::RowSecurity { force: true, on } => table.row_security.forced = *on,
         AlterAction::Triggers { fires, which } => {
-            return trigger::cloned::switch(cx, &table, which, *fires, false).await;
+            return trigger::cloned::switch(cx, &table, which, *fires, only).await;
         }
         _ => return Err(SqlError::not_built("this form of ALTER TABLE")),
     }
     change::replace(cx, Descriptor::Table(table)).await
+}
+
+/// SET LOGGED and UNLOGGED. The rows of both kinds are kept alike; no logged table may refer to an unlogged one.
+fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> Result<Persistence> {
+    let (catalog, name) = (cx.txn.catalog().snapshot(), &table.name);
+    if family::is_temporary(table) {
+        return Err(family::refused(format!(
+            "cannot change logged status of table \"{name}\" because it is temporary"
+        )));
+    }
+    let (wanted, to, from) = match logged {
+        true => (Persistence::Permanent, "logged", "unlogged"),
+        false => (Persistence::Unlogged, "unlogged", "logged"),
+    };
+    let related: Vec<&TableDescriptor> = match logged {
+        true => table.foreign_keys.iter().filter_map(|key| catalog.table(key.referenced_table)).collect(),
+        false => catalog.referencing(table.oid).collect(),
+    };
+    match related.iter().find(|other| other.oid != table.oid && other.persistence != wanted) {
+        Some(other) if table.persistence != wanted => Err(family::refused(format!(
+            "could not change table \"{name}\" to {to} because it references {from} table \"{}\"",
+            other.name
+        ))),
+        _ if table.partitioned.is_some() => Ok(table.persistence),
+        _ => Ok(wanted),
+    }
 }
 
 fn set_options(kept: &mut Vec<(String, String)>, new: &[(String, String)]) {
@@ -271,7 +340,8 @@ async fn set_schema(oid: Oid, schema: &Ident, cx: &mut ExecContext<'_>) -> Resul
     Ok(())
 }
 
-async fn drop_constraint(
+/// DROP CONSTRAINT of one that is no check.
+async fn drop_key(
     cx: &mut ExecContext<'_>,
     oid: Oid,
     name: &str,
@@ -282,11 +352,10 @@ async fn drop_constraint(
     foreign_key::alter::refuse_drop(cx, &table, name)?;
     let catalog = cx.txn.catalog().snapshot();
     let index = catalog.indexes_of(oid).find(|i| i.constraint != Oid::NONE && i.name == name);
-    let keys = table.foreign_keys.iter().map(|k| (&k.name, k.oid));
-    let own = keys.chain(table.checks.iter().map(|c| (&c.name, c.oid))).find(|(n, _)| *n == name);
+    let own = table.foreign_keys.iter().find(|key| key.name == name);
     let object = match index {
         Some(index) => Some(Object::Whole(index.oid)),
-        None => own.map(|(_, constraint)| Object::Constraint(oid, constraint)),
+        None => own.map(|key| Object::Constraint(oid, key.oid)),
     };
     match object {
         Some(object) => drop::with_dependents(&[object], cascade, cx).await,
@@ -297,16 +366,11 @@ async fn drop_constraint(
     }
 }
 
-/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID constraint are looked at. Writers have kept it
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are looked at. Writers have kept it
 /// since, and go on meanwhile.
-async fn validate(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
+async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
     let mut table = index::current(cx, oid)?;
-    if let Some(at) = table.checks.iter().position(|check| check.name == name) {
-        if table.checks[at].not_valid {
-            constraint::validate_check(cx, &table, &table.checks[at].clone()).await?;
-            table.checks[at].not_valid = false;
-        }
-    } else if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {
+    if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {
         if table.foreign_keys[at].not_valid {
             let parent = index::current(cx, table.foreign_keys[at].referenced_table)?;
             change::keep_definition(cx, &parent).await?;

@@ -1,9 +1,9 @@
 //! Types and expressions of definitions, bound as the session sees the catalog.
 
-use crate::bind::{BindContext, ParamTypes};
+use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
 use crate::catalog::TableDescriptor;
 use crate::exec::access::ExecContext;
-use crate::ir::Expr;
+use crate::ir::{Expr, ExprKind, TABLE_OID};
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
 
@@ -56,4 +56,77 @@ pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Res
         ),
         _ => error,
     })
+}
+
+/// Where in a table's definition an expression stands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    Default,
+    Check,
+    Generated,
+    Key,
+    Bound,
+}
+
+impl Place {
+    /// As messages name one expression there, and all of them.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Place::Default => ("DEFAULT expression", "DEFAULT expressions"),
+            Place::Check => ("check constraint", "check constraints"),
+            Place::Generated => ("column generation expression", "column generation expressions"),
+            Place::Key => ("partition key expression", "partition key expressions"),
+            Place::Bound => ("partition bound", "partition bound"),
+        }
+    }
+
+    /// An error of the binder, to which every kept expression is a default.
+    fn reworded(self, error: SqlError) -> SqlError {
+        let names_column = matches!(error.code(), SqlState::UNDEFINED_COLUMN)
+            || error.message().starts_with("missing FROM-clause entry");
+        let place = match self {
+            Place::Default if names_column => "DEFAULT",
+            Place::Bound if names_column => "partition bound",
+            _ => {
+                let start = error.message().strip_suffix(Place::Default.words().1);
+                let message = start.map(|start| format!("{start}{}", self.words().1));
+                return message.map_or(error.clone(), |message| SqlError::new(error.code(), message));
+            }
+        };
+        SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            format!("cannot use column reference in {place} expression"),
+        )
+    }
+}
+
+/// Binds a kept text as it is written, and refuses what its place does not allow: aggregates, subqueries, system columns.
+pub(super) fn check_place(
+    cx: &ExecContext<'_>,
+    place: Place,
+    text: &str,
+    table: Option<&TableDescriptor>,
+) -> Result<Expr> {
+    let bound = with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, table, None));
+    let expr = bound.map_err(|error| place.reworded(error))?;
+    let (mut has_subquery, mut system) = (false, None);
+    expr.walk(&mut |e| match &e.kind {
+        ExprKind::Subquery(_) => has_subquery = true,
+        ExprKind::Column(c) if c.column != TABLE_OID => system = system.or(system_column_name(c.column)),
+        _ => {}
+    });
+    if has_subquery {
+        let message = format!("cannot use subquery in {}", place.words().0);
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
+    let message = match (place, system) {
+        (Place::Check, Some(name)) => {
+            format!("system column \"{name}\" reference in check constraint is invalid")
+        }
+        (Place::Generated, Some(name)) => {
+            format!("cannot use system column \"{name}\" in column generation expression")
+        }
+        _ => return Ok(expr),
+    };
+    Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message))
 }

@@ -1,8 +1,8 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
 use super::renamed_type::Renamed;
-use super::{index, names, partition};
-use crate::catalog::store::{descriptor_key, encode, name_key};
+use super::{family, index, names};
+use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::privilege::default;
@@ -41,21 +41,34 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     Ok(())
 }
 
-/// Writes a changed object, and what has to change with it: the partitions of a table, the texts that name a type.
+/// Writes a changed object, and what has to change with it: the texts that name a type.
 pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
     let old = cx.txn.catalog().snapshot().get(descriptor.oid());
     if let Some(renamed) = old.and_then(|old| Renamed::between(old, &descriptor)) {
         return write_renamed(cx, descriptor, renamed).await;
     }
-    let partitioned = match &descriptor {
-        Descriptor::Table(table) if table.partitioned.is_some() => Some(table.oid),
-        _ => None,
-    };
-    write(cx, descriptor).await?;
-    match partitioned {
-        Some(table) => partition::update(cx, table).await,
-        None => Ok(()),
+    write(cx, descriptor).await
+}
+
+/// Says that a table gets or loses a child, and keeps others from changing it. Its descriptor stays, since its writers
+/// would have to wait for a new one; the row of its name is written again, and tells those who lock the table with an
+/// older catalog.
+pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescriptor) -> Result<()> {
+    exclude_definitions(cx, parent).await?;
+    let name = Key::from(relation_name_key(parent.database, parent.schema, &parent.name)?);
+    lock(cx, &name).await?;
+    cx.txn.write(cx.node, "ALTER TABLE")?.put(name, parent.oid.0.to_le_bytes().to_vec().into());
+    Ok(())
+}
+
+/// Writes the descriptors of a table and of all below it as they are: their writers finish first, and those with an older
+/// catalog plan again.
+pub(super) async fn renew_family(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
+    for member in family::members(cx, table, false) {
+        let member = index::current(cx, member)?;
+        write(cx, Descriptor::Table(member)).await?;
     }
+    Ok(())
 }
 
 /// As `replace`, for a table, or for the defaults and triggers of a view that was changed in the shape of one.
@@ -226,7 +239,7 @@ pub(super) async fn exclude_gently(
             }
             locked => {
                 locked.map_err(txn_error)?;
-                return lock_object(cx, &Key::from(descriptor_key(table.database, table.oid))).await;
+                return lock_definition(cx, table).await;
             }
         }
     }
@@ -244,13 +257,23 @@ async fn lock_table(cx: &mut ExecContext<'_>, table: &TableDescriptor, mode: Tab
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let txn = cx.txn.write(cx.node, "ALTER TABLE")?;
     txn.lock_table(object, mode, wait).await.map_err(txn_error)?;
-    lock_object(cx, &Key::from(descriptor_key(table.database, table.oid))).await
+    lock_definition(cx, table).await
+}
+
+/// Locks a table's descriptor. A statement that does not know all its children begins again: see `note_children`.
+async fn lock_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+    lock_object(cx, &Key::from(descriptor_key(table.database, table.oid))).await?;
+    require_seen(cx, &Key::from(relation_name_key(table.database, table.schema, &table.name)?)).await
 }
 
 /// Locks the row of an object. A statement that does not know its newest state, since somebody else was faster,
 /// begins again.
 async fn lock_object(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     lock(cx, key).await?;
+    require_seen(cx, key).await
+}
+
+async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     let seen = cx.txn.catalog().snapshot().version;
     match cx.txn.write(cx.node, "DDL")?.latest(key).await.map_err(txn_error)?.source {
         LatestSource::Committed(newest) if newest > seen => Err(SqlError::schema_changed()),

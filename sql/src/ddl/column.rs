@@ -1,105 +1,42 @@
-//! Columns of a table that may hold rows: adding and dropping them, another type, default, identity.
+//! Columns of a table that may hold rows, and of the tables below it: dropping them, defaults, NOT NULL.
+//!
+//! `definition`: columns as they are declared. `add`: ADD COLUMN. `identity`: those that count. `only` is ONLY of ALTER
+//! TABLE everywhere.
 
-use super::binding::bind_default;
+mod add;
+mod definition;
+mod identity;
+
+pub(super) use add::add;
+pub(super) use definition::{Definition, handed_down, push, refuse_system_name, settle_generated};
+pub(super) use identity::sequence_of;
+
 use super::dependency::Object;
-use super::names::{self, fold};
-use super::table::{Definition, add_column, owned_sequence, set_layout, settle_generated};
-use super::{change, composite, constraint, drop as dropping, retype, rewrite, sequence, stored};
-use crate::catalog::{Column, Descriptor, Identity, SequenceDescriptor, TableDescriptor};
+use super::family::{self, Gift, not_only, refused};
+use super::{change, drop as dropping, hint, index, names, partition, retype, rewrite, stored};
+use crate::bind::system_column_number;
+use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::expr::{EvalContext, compile};
-use crate::ir::{Expr, ExprKind};
-use crate::parse::definition::{AlterAction, SequenceOption};
-use crate::plan::{self, PlanContext};
-use crate::registry::{Registry, Volatility};
-use crate::table::contains_nulls;
+use crate::parse::definition::{AlterAction, ColumnHint};
 use crate::types::{self, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::ColumnDef;
+use crate::{Result, SqlError, SqlState};
 
 pub(super) fn no_column(table: &TableDescriptor, name: &str) -> SqlError {
     let message = format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
     SqlError::new(SqlState::UNDEFINED_COLUMN, message)
 }
 
-/// ADD COLUMN. Existing rows show the default's value of now, stored once beside the column, as long
-/// as it is the same for every row; else every row is written again.
-pub(super) async fn add(
-    cx: &mut ExecContext<'_>,
-    table: TableDescriptor,
-    if_not_exists: bool,
-    column: &ColumnDef,
-) -> Result<()> {
-    let name = fold(&column.name);
-    if table.column_named(&name).is_some() {
-        let message = format!("column \"{name}\" of relation \"{}\" already exists", table.name);
-        if if_not_exists {
-            cx.notice(SqlError::new(SqlState::DUPLICATE_COLUMN, format!("{message}, skipping")));
-            return Ok(());
-        }
-        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+/// 0A000 for a system column that a statement wants to `verb`.
+pub(super) fn refuse_system(table: &TableDescriptor, name: &str, verb: &str) -> Result<()> {
+    if table.column_named(name).is_some() || system_column_number(name).is_none() {
+        return Ok(());
     }
-    let old = rewrite::codec(cx, table.oid)?;
-    let oid = table.oid;
-    let mut definition = Definition { table, constraints: vec![], sequences: vec![] };
-    add_column(&mut definition, column, cx).await?;
-    let Definition { mut table, constraints, sequences } = definition;
-    let at = table.columns.len() - 1;
-    settle_generated(&mut table, at, cx)?;
-    let added = table.columns[at].clone();
-    let is_empty = rewrite::is_empty(cx, &old).await?;
-    let missing = match is_empty {
-        true => Missing::Same(None),
-        false => missing(cx, &added, !sequences.is_empty())?,
-    };
-    if !matches!(missing, Missing::Same(None)) {
-        composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
-    }
-    set_layout(&mut table);
-    match &missing {
-        Missing::Same(None) if !is_empty && added.not_null => {
-            return Err(contains_nulls(&table, at));
-        }
-        Missing::Same(value) => table.columns[at].missing.clone_from(value),
-        Missing::Own => {}
-    }
-    change::replace(cx, Descriptor::Table(table.clone())).await?;
-    for new in sequences {
-        change::create(cx, Descriptor::Sequence(new)).await?;
-    }
-    if let Missing::Own = missing {
-        let plans = PlanContext { catalog: cx.txn.catalog().shared().clone(), info: cx.info.clone() };
-        let source = plan::source_of_column(&plans, oid, at)?;
-        rewrite::rewrite_rows(cx, &old, table, &[(at, source.into())]).await?;
-    }
-    constraint::add_all(cx, oid, &constraints).await
+    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, format!("cannot {verb} system column \"{name}\"")))
 }
 
-/// What rows that are older than a column show in it.
-enum Missing {
-    /// The same in every row; `None`: null.
-    Same(Option<String>),
-    /// A value of its own in each.
-    Own,
-}
-
-fn missing(cx: &ExecContext<'_>, column: &Column, has_sequence: bool) -> Result<Missing> {
-    if has_sequence || column.generated.is_some() {
-        return Ok(Missing::Own);
-    }
-    let is_domain = cx.txn.catalog().snapshot().domain(column.ty.oid).is_some();
-    let text = match &column.default {
-        Some(text) => text.as_str(),
-        // A domain has a default and conditions of its own.
-        None if is_domain => return Ok(Missing::Own),
-        None => return Ok(Missing::Same(None)),
-    };
-    let expr = bind_default(cx, text, column.ty)?;
-    if is_volatile(&expr) {
-        return Ok(Missing::Own);
-    }
-    let value = compile(&expr, &|_| None)?.eval(&EvalContext { call: cx.call(), params: &[] }, &[])?;
-    neutral_text(cx, column.ty, &value).map(Missing::Same)
+/// Where a column stands in a table's rows.
+pub(super) fn position(table: &TableDescriptor, name: &str) -> Result<usize> {
+    table.column_named(name).map(|column| column.number as usize - 1).ok_or_else(|| no_column(table, name))
 }
 
 /// A value as descriptors keep it, in the neutral format that reading it back uses; `None`: null.
@@ -112,65 +49,125 @@ pub(super) fn neutral_text(cx: &ExecContext<'_>, ty: TypeRef, value: &Datum) -> 
     String::from_utf8(out).map(Some).map_err(|_| SqlError::internal("value with invalid text"))
 }
 
-fn is_volatile(expr: &Expr) -> bool {
-    let mut volatile = false;
-    expr.walk(&mut |e| {
-        if let ExprKind::Call { function, .. } = &e.kind {
-            let row = Registry::get().proc(*function);
-            volatile |= row.is_none_or(|p| p.volatility == Volatility::Volatile);
-        }
-    });
-    volatile
-}
-
 /// DROP COLUMN, with the indexes and constraints over it.
 pub(super) async fn drop(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
     name: &str,
-    if_exists: bool,
-    cascade: bool,
+    (if_exists, cascade): (bool, bool),
+    only: bool,
 ) -> Result<()> {
-    let Some(column) = table.column_named(name) else {
+    refuse_system(table, name, "drop")?;
+    if table.column_named(name).is_none() {
         return names::missing(no_column(table, name), if_exists, cx);
-    };
-    dropping::with_dependents(&[Object::Column(table.oid, column.number)], cascade, cx).await
+    }
+    if !Gift::Column(name).givers(cx, table).is_empty() {
+        return Err(refused(format!("cannot drop inherited column \"{name}\"")));
+    }
+    partition::refuse_key_column(cx, table.oid, name, "drop")?;
+    if only && table.partitioned.is_some() && family::has_children(cx, table.oid) {
+        return Err(not_only("cannot drop column from only the partitioned table when partitions exist"));
+    }
+    let mut columns = vec![];
+    for loser in Gift::Column(name).withdraw(cx, table.oid, only).await? {
+        partition::refuse_key_column(cx, loser, name, "drop")?;
+        columns.push(Object::Column(loser, position(&index::current(cx, loser)?, name)? as i16 + 1));
+    }
+    dropping::with_dependents(&columns, cascade, cx).await
 }
 
 /// ALTER COLUMN.
 pub(super) async fn alter(
     cx: &mut ExecContext<'_>,
-    mut table: TableDescriptor,
+    table: TableDescriptor,
     name: &str,
     action: &AlterAction,
+    only: bool,
 ) -> Result<()> {
-    let column = table.column_named(name).ok_or_else(|| no_column(&table, name))?;
-    let (at, ty) = (column.number as usize - 1, column.ty);
+    refuse_system(&table, name, "alter")?;
+    let at = position(&table, name)?;
     match action {
         AlterAction::SetType { ty, collation, using, .. } => {
             let using = using.as_ref().map(ToString::to_string);
-            return retype::alter(cx, table, at, (ty, collation.as_ref()), using).await;
+            return retype::alter(cx, &table, name, (ty, collation.as_ref()), using, only).await;
+        }
+        AlterAction::AddIdentity { always, options, .. } => {
+            return identity::add(cx, table, at, *always, options).await;
+        }
+        AlterAction::SetIdentity { always, options, .. } => {
+            return identity::set(cx, table, at, *always, options).await;
+        }
+        AlterAction::DropIdentity { if_exists, .. } => {
+            return identity::drop(cx, table, at, *if_exists).await;
+        }
+        _ => refuse_apart(cx, &table, name, action, only)?,
+    }
+    let only = only || matches!(action, AlterAction::Hint { hint: ColumnHint::Compression(_), .. });
+    for member in family::members(cx, table.oid, only) {
+        let mut member = family::take(cx, member).await?;
+        change_one(cx, &mut member, name, action).await?;
+        change::replace(cx, Descriptor::Table(member)).await?;
+    }
+    Ok(())
+}
+
+/// Refuses a change that a table cannot have without its parents, or under ONLY without its children.
+fn refuse_apart(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    name: &str,
+    action: &AlterAction,
+    only: bool,
+) -> Result<()> {
+    let leaves_out = only && family::has_children(cx, table.oid);
+    match action {
+        AlterAction::DropExpression { .. } if leaves_out => {
+            let message = "ALTER TABLE / DROP EXPRESSION must be applied to child tables too";
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+        }
+        AlterAction::DropExpression { .. } if !Gift::Column(name).givers(cx, table).is_empty() => {
+            Err(refused("cannot drop generation expression from inherited column"))
+        }
+        _ if !leaves_out || table.partitioned.is_none() => Ok(()),
+        AlterAction::NotNull { on: false, .. } => {
+            Err(not_only("cannot remove constraint from only the partitioned table when partitions exist"))
         }
         AlterAction::NotNull { on: true, .. } => {
-            rewrite::refuse_nulls(cx, &table, at).await?;
-            table.columns[at].not_null = true;
+            let mut below = cx.txn.catalog().snapshot().family(table.oid).into_iter().skip(1);
+            let Some(member) = below.find(|it| it.column_named(name).is_some_and(|own| !own.not_null)) else {
+                return Ok(());
+            };
+            let detail =
+                format!("Column \"{name}\" of relation \"{}\" is not already NOT NULL.", member.name);
+            Err(not_only("constraint must be added to child tables too").with_detail(detail))
         }
-        AlterAction::NotNull { on: false, .. } => {
-            allow_nulls(cx, &table, at)?;
-            table.columns[at].not_null = false;
+        _ => Ok(()),
+    }
+}
+
+async fn change_one(
+    cx: &mut ExecContext<'_>,
+    table: &mut TableDescriptor,
+    name: &str,
+    action: &AlterAction,
+) -> Result<()> {
+    let at = position(table, name)?;
+    match action {
+        AlterAction::NotNull { on, .. } => {
+            match on {
+                true if table.columns[at].not_null => {}
+                true => rewrite::refuse_nulls(cx, table, at).await?,
+                false => allow_nulls(cx, table, at)?,
+            }
+            table.columns[at].not_null = *on;
         }
         AlterAction::Default { value, .. } => {
-            refuse_default(&table, at, value.is_some())?;
+            refuse_default(table, at, value.is_some())?;
+            let ty = table.columns[at].ty;
             table.columns[at].default =
                 value.as_ref().map(|value| stored::default_text(cx, value, ty)).transpose()?.flatten();
         }
-        AlterAction::AddIdentity { always, options, .. } => {
-            return add_identity(cx, table, at, *always, options).await;
-        }
-        AlterAction::SetIdentity { always, options, .. } => {
-            return set_identity(cx, table, at, *always, options).await;
-        }
-        AlterAction::DropIdentity { if_exists, .. } => return drop_identity(cx, table, at, *if_exists).await,
+        AlterAction::Hint { hint, .. } => hint::set(cx, table, name, hint)?,
         AlterAction::DropExpression { if_exists, .. } => {
             if table.columns[at].generated.take().is_none() {
                 let message = format!(
@@ -182,7 +179,7 @@ pub(super) async fn alter(
         }
         _ => return Err(SqlError::internal("not an action on a column")),
     }
-    change::replace(cx, Descriptor::Table(table)).await
+    Ok(())
 }
 
 /// 55000 for a column that is not of the kind that a statement means.
@@ -191,18 +188,23 @@ fn unfit(message: String) -> SqlError {
 }
 
 fn allow_nulls(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Result<()> {
-    let column = &table.columns[at];
-    let mut keys = cx.txn.catalog().snapshot().indexes_of(table.oid).filter(|index| index.primary);
-    if keys.any(|key| key.columns.iter().any(|c| c.column == column.number)) {
-        let message = format!("column \"{}\" is in a primary key", column.name);
-        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
-    }
+    let (catalog, column) = (cx.txn.catalog().snapshot(), &table.columns[at]);
+    let name = &column.name;
     if column.identity.is_some() {
-        let message =
-            format!("column \"{}\" of relation \"{}\" is an identity column", column.name, table.name);
+        let message = format!("column \"{name}\" of relation \"{}\" is an identity column", table.name);
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
     }
-    Ok(())
+    let over = || {
+        catalog.indexes_of(table.oid).filter(|index| index.columns.iter().any(|c| c.column == column.number))
+    };
+    let above = catalog.partitioned_above(table).next().and_then(|parent| parent.column_named(name));
+    let fault = match () {
+        () if over().any(|index| index.primary) => "is in a primary key",
+        () if over().any(|index| index.replica_identity) => "is in index used as replica identity",
+        () if above.is_some_and(|above| above.not_null) => "is marked NOT NULL in parent table",
+        () => return Ok(()),
+    };
+    Err(refused(format!("column \"{name}\" {fault}")))
 }
 
 fn refuse_default(table: &TableDescriptor, at: usize, set: bool) -> Result<()> {
@@ -217,91 +219,4 @@ fn refuse_default(table: &TableDescriptor, at: usize, set: bool) -> Result<()> {
     let message = format!("column \"{}\" of relation \"{}\" is {what}", column.name, table.name);
     let error = SqlError::new(SqlState::SYNTAX_ERROR, message);
     Err(if set { error } else { error.with_hint(hint) })
-}
-
-/// The sequence of a column, when the column owns one.
-pub(super) fn sequence_of(cx: &ExecContext<'_>, table: Oid, column: i16) -> Option<SequenceDescriptor> {
-    cx.txn.catalog().snapshot().sequence_of_column(table, column).cloned()
-}
-
-async fn add_identity(
-    cx: &mut ExecContext<'_>,
-    table: TableDescriptor,
-    at: usize,
-    always: bool,
-    options: &[SequenceOption],
-) -> Result<()> {
-    let column = &table.columns[at];
-    let on = format!("column \"{}\" of relation \"{}\"", column.name, table.name);
-    let refused = |message| Err(unfit(message));
-    if !column.not_null {
-        return refused(format!("{on} must be declared NOT NULL before identity can be added"));
-    }
-    if column.identity.is_some() {
-        return refused(format!("{on} is already an identity column"));
-    }
-    if !matches!(column.ty.oid, Oid::INT2 | Oid::INT4 | Oid::INT8) {
-        let message = "identity column type must be smallint, integer, or bigint";
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-    }
-    if column.default.is_some() {
-        return refused(format!("{on} already has a default value"));
-    }
-    let (number, ty) = (column.number, column.ty.oid);
-    let mut definition = Definition { table, constraints: vec![], sequences: vec![] };
-    definition.table.columns[at].identity = Some(identity(always));
-    owned_sequence(&mut definition, number, ty, options, cx).await?;
-    change::replace(cx, Descriptor::Table(definition.table)).await?;
-    for sequence in definition.sequences {
-        change::create(cx, Descriptor::Sequence(sequence)).await?;
-    }
-    Ok(())
-}
-
-fn identity(always: bool) -> Identity {
-    if always { Identity::Always } else { Identity::ByDefault }
-}
-
-async fn set_identity(
-    cx: &mut ExecContext<'_>,
-    mut table: TableDescriptor,
-    at: usize,
-    always: Option<bool>,
-    options: &[SequenceOption],
-) -> Result<()> {
-    let column = &mut table.columns[at];
-    if column.identity.is_none() {
-        let message =
-            format!("column \"{}\" of relation \"{}\" is not an identity column", column.name, table.name);
-        return Err(unfit(message));
-    }
-    let (oid, number) = (table.oid, column.number);
-    if let Some(always) = always {
-        column.identity = Some(identity(always));
-        change::replace(cx, Descriptor::Table(table)).await?;
-    }
-    match sequence_of(cx, oid, number) {
-        Some(found) if !options.is_empty() => sequence::alter(found, options, cx).await,
-        _ => Ok(()),
-    }
-}
-
-async fn drop_identity(
-    cx: &mut ExecContext<'_>,
-    mut table: TableDescriptor,
-    at: usize,
-    if_exists: bool,
-) -> Result<()> {
-    let column = &mut table.columns[at];
-    if column.identity.take().is_none() {
-        let message =
-            format!("column \"{}\" of relation \"{}\" is not an identity column", column.name, table.name);
-        return names::missing(unfit(message), if_exists, cx);
-    }
-    let (oid, number) = (table.oid, column.number);
-    change::replace(cx, Descriptor::Table(table)).await?;
-    match sequence_of(cx, oid, number) {
-        Some(sequence) => dropping::with_dependents(&[Object::Whole(sequence.oid)], true, cx).await,
-        None => Ok(()),
-    }
 }

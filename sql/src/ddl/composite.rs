@@ -100,20 +100,25 @@ fn holds(catalog: &CatalogSnapshot, ty: Oid, wanted: Oid) -> bool {
     columns.iter().any(|column| !column.dropped && holds(catalog, column.ty.oid, wanted))
 }
 
-/// ALTER TYPE of a composite type. Stored values stay as they are: see `table::current`.
-pub(super) async fn change(oid: Oid, actions: &[AlterAction], cx: &mut ExecContext<'_>) -> Result<()> {
+/// ALTER TYPE of a composite type. Stored values stay as they are: see `table::current`. `only`: without CASCADE.
+pub(super) async fn change(
+    oid: Oid,
+    actions: &[AlterAction],
+    only: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let mut ordered: Vec<&AlterAction> = actions.iter().collect();
     ordered.sort_by_key(|action| alter::pass(action));
     for action in ordered {
         let found = cx.txn.catalog().snapshot().composite(oid).cloned();
         let mut ty = found.ok_or_else(|| SqlError::internal("type vanished during DDL"))?;
         if !matches!(action, AlterAction::Rename(_) | AlterAction::SetSchema(_) | AlterAction::OwnerTo(_)) {
-            typed::refuse_type_change(cx.txn.catalog().snapshot(), &ty)?;
+            Box::pin(typed::follow(cx, &ty, action, only)).await?;
         }
         match action {
             AlterAction::Rename(to) => return rename::relation(oid, fold(to), cx).await,
             AlterAction::RenameColumn { name, to } => {
-                return rename::column(oid, &fold(name), fold(to), cx).await;
+                return rename::column(oid, &fold(name), fold(to), only, cx).await;
             }
             AlterAction::SetSchema(schema) => ty.schema = names::new_schema(schema, cx)?,
             AlterAction::OwnerTo(new) => {

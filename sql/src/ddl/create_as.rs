@@ -75,7 +75,7 @@ pub(super) async fn refresh(
     if concurrently {
         refuse_concurrently(cx, &table, materialized.populated, with_data)?;
     }
-    truncate::empty(cx, table.oid, false).await?;
+    truncate::empty(cx, table.oid).await?;
     let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
     table = super::index::current(cx, oid)?;
     materialized.populated = with_data;

@@ -13,6 +13,7 @@ pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use texts::is_named_in_expressions;
 use texts::{of_cast, of_collation, of_extension, of_texts};
 
+use super::partition::is_in_key;
 use super::stored::StoredText;
 use crate::Oid;
 use crate::catalog::{
@@ -23,9 +24,10 @@ use crate::oid::derived;
 use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::{self, Known};
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Something that can be dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Object {
     /// A relation, a type or a schema.
     Whole(Oid),
@@ -81,7 +83,11 @@ pub(super) struct Dependent {
 
 /// Everything that goes when `objects` go: dependents before what they depend on.
 pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Dependent> {
-    let mut search = Search { catalog, open: vec![], found: vec![] };
+    if objects.is_empty() {
+        return vec![];
+    }
+    let mut search =
+        Search { catalog, named: named(catalog), open: vec![], found: vec![], places: FxHashMap::default() };
     for object in objects {
         search.visit(Dependent { object: *object, on: None, bond: Bond::Use });
     }
@@ -93,11 +99,14 @@ struct Search<'c> {
     /// Objects whose dependents are being looked for: views and keys may go round in circles.
     open: Vec<Object>,
     found: Vec<Dependent>,
+    /// Where an object stands in `found`.
+    places: FxHashMap<Object, usize>,
+    named: FxHashSet<Oid>,
 }
 
 impl Search<'_> {
     fn visit(&mut self, one: Dependent) {
-        if let Some(known) = self.found.iter_mut().find(|known| known.object == one.object) {
+        if let Some(known) = self.places.get(&one.object).map(|at| &mut self.found[*at]) {
             if one.bond == Bond::Part {
                 known.bond = Bond::Part;
             }
@@ -110,12 +119,13 @@ impl Search<'_> {
             return;
         }
         self.open.push(one.object);
-        let mut next = dependents(self.catalog, one.object);
+        let mut next = dependents(self.catalog, one.object, &self.named);
         next.sort_by_key(|(object, _)| (through_array(self.catalog, *object, one.object), order(*object)));
         for (object, bond) in next {
             self.visit(Dependent { object, on: Some(one.object), bond });
         }
         self.open.pop();
+        self.places.insert(one.object, self.found.len());
         self.found.push(one);
     }
 }
@@ -146,27 +156,59 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
     (std::cmp::Reverse(oid), number)
 }
 
+/// The relations and types that `of_relation`, `of_type` or `owned_sequences` find something for. Each of those looks at
+/// all objects, which is too much for every one of many partitions.
+fn named(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
+    let mut named = FxHashSet::default();
+    for object in catalog.objects() {
+        match &**object {
+            Descriptor::Table(table) => {
+                named.extend(table.columns.iter().map(|column| column.ty.oid));
+                let policies = table.row_security.policies.iter();
+                named.extend(
+                    policies
+                        .flat_map(|it| it.using_relations.iter().chain(&it.check_relations))
+                        .map(|it| it.oid),
+                );
+            }
+            Descriptor::Composite(ty) => named.extend(ty.columns.iter().map(|column| column.ty.oid)),
+            Descriptor::Type(ty) => {
+                named.extend(catalog.domain(ty.oid).map(|domain| domain.base.oid));
+                named.extend(RangeRow::of_user(ty.oid).map(|row| row.element));
+            }
+            Descriptor::Function(function) => named.extend(function.types()),
+            Descriptor::Sequence(sequence) => named.extend(sequence.owned_by.map(|(table, _)| table)),
+            _ => {}
+        }
+    }
+    for (_, query) in stored_queries(catalog) {
+        named.extend(query.relations.iter().map(|it| it.oid).chain(query.types.iter().map(|(_, ty)| *ty)));
+    }
+    named
+}
+
 /// The direct dependents of an object.
-fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> {
+fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>) -> Vec<(Object, Bond)> {
     let mut found = vec![];
     let mut add = |object, bond| found.push((object, bond));
     keys::dependents(catalog, object, &mut add);
     match object {
         Object::Whole(oid) => match catalog.get(oid).map(|d| &**d) {
             Some(Descriptor::Table(table)) => {
-                of_relation(catalog, oid, &mut add);
-                of_type(catalog, derived::row_type(oid), &mut add);
+                if [oid, derived::row_type(oid), derived::row_array(oid)].iter().any(|it| named.contains(it))
+                {
+                    of_relation(catalog, oid, &mut add);
+                    of_type(catalog, derived::row_type(oid), &mut add);
+                    owned_sequences(catalog, oid, None, &mut add);
+                }
                 let indexes = catalog.indexes_of(oid).map(|i| Object::Whole(i.oid));
                 let keys = table.foreign_keys.iter().map(|k| Object::Constraint(oid, k.oid));
                 let defaults = table.live_columns().filter(|c| c.default.is_some());
                 let defaults = defaults.map(|c| Object::Default(oid, c.number));
                 let policies = table.row_security.policies.iter().map(|p| Object::Policy(oid, p.oid));
                 indexes.chain(keys).chain(defaults).chain(policies).for_each(|part| add(part, Bond::Part));
-                owned_sequences(catalog, oid, None, &mut add);
-                if table.partitioned.is_some() {
-                    let partitions = catalog.children(oid);
-                    partitions.for_each(|partition| add(Object::Whole(partition.oid), Bond::Part));
-                }
+                let bond = if table.partitioned.is_some() { Bond::Part } else { Bond::Use };
+                catalog.children(oid).for_each(|child| add(Object::Whole(child.oid), bond));
             }
             Some(Descriptor::View(view)) => {
                 let defaults = view.columns.iter().filter(|c| c.default.is_some());
@@ -249,7 +291,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
             }
             _ => {}
         },
-        Object::Column(table, number) => of_column(catalog, table, number, &mut add),
+        Object::Column(table, number) => of_column(catalog, table, number, named, &mut add),
         Object::Default(..) | Object::Constraint(..) | Object::Trigger(..) | Object::Policy(..) => {}
         Object::Cast(cast) => of_cast(catalog, cast, &mut add),
     }
@@ -260,6 +302,14 @@ fn dependents(catalog: &CatalogSnapshot, object: Object) -> Vec<(Object, Bond)> 
         };
         let casts = catalog.casts().iter().filter(needs);
         found.extend(casts.map(|cast| (Object::Cast(cast.oid), Bond::Use)));
+    }
+    // A partitioned table cannot be without a column of its key.
+    for (user, _) in &mut found {
+        if let Object::Column(table, number) = *user
+            && catalog.table(table).is_some_and(|table| is_in_key(catalog, table, number))
+        {
+            *user = Object::Whole(table);
+        }
     }
     found
 }
@@ -384,7 +434,13 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
     of_texts(catalog, &|text, _| text.contains(&name), add);
 }
 
-fn of_column(catalog: &CatalogSnapshot, table: Oid, number: i16, add: &mut dyn FnMut(Object, Bond)) {
+fn of_column(
+    catalog: &CatalogSnapshot,
+    table: Oid,
+    number: i16,
+    named: &FxHashSet<Oid>,
+    add: &mut dyn FnMut(Object, Bond),
+) {
     let Some(descriptor) = catalog.table(table) else { return };
     if descriptor.column(number).is_some_and(|column| column.default.is_some()) {
         add(Object::Default(table, number), Bond::Part);
@@ -425,6 +481,9 @@ fn of_column(catalog: &CatalogSnapshot, table: Oid, number: i16, add: &mut dyn F
         if texts.any(|text| StoredText::new(text).reads(catalog, descriptor, number)) {
             add(Object::Policy(table, policy.oid), Bond::Use);
         }
+    }
+    if !named.contains(&table) {
+        return;
     }
     owned_sequences(catalog, table, Some(number), add);
     for (view, query) in stored_queries(catalog) {

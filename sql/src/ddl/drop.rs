@@ -2,7 +2,7 @@
 
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
-use super::{change, collation, composite, database, index, partition, types};
+use super::{change, collation, composite, database, index, types};
 use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::exec::access::ExecContext;
@@ -11,6 +11,7 @@ use crate::privilege::member::has_rights_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::PLPGSQL;
 use crate::{Oid, Result, SqlError, SqlState};
+use rustc_hash::FxHashSet;
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 use txn::TableMode;
@@ -250,7 +251,11 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
         Object::Whole(oid) => catalog.table(oid).map(|table| table.oid),
         _ => None,
     };
-    let tables: Vec<Oid> = all.iter().filter_map(table).collect();
+    let going: Vec<Oid> = all.iter().rev().filter_map(table).collect();
+    let tables: FxHashSet<Oid> = going.iter().copied().collect();
+    for table in going {
+        take_leave(cx, table, &tables).await?;
+    }
     for dependent in all {
         let owner = match dependent.object {
             Object::Whole(oid) => cx.txn.catalog().snapshot().index(oid).map(|index| index.table),
@@ -264,20 +269,24 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
         if owner.is_some_and(|owner| tables.contains(&owner)) {
             continue;
         }
-        match partition_left(cx, dependent.object, &tables) {
-            Some(partition) => partition::leave(cx, &partition).await?,
-            None => one(dependent.object, cx).await?,
-        }
+        one(dependent.object, cx).await?;
     }
     Ok(())
 }
 
-/// A partition that goes while its table stays.
-fn partition_left(cx: &ExecContext<'_>, object: Object, going: &[Oid]) -> Option<TableDescriptor> {
-    let Object::Whole(oid) = object else { return None };
-    let table = cx.txn.catalog().snapshot().table(oid)?;
-    let stays = table.partition.as_ref().is_some_and(|partition| !going.contains(&partition.of));
-    stays.then(|| table.clone())
+/// Has a table alone that is about to go, and tells the parents that stay. They are locked first, as their users do it.
+async fn take_leave(cx: &mut ExecContext<'_>, oid: Oid, going: &FxHashSet<Oid>) -> Result<()> {
+    let table = index::current(cx, oid)?;
+    let staying: Vec<Oid> = table.parents().filter(|parent| !going.contains(parent)).collect();
+    for parent in staying {
+        let parent = index::current(cx, parent)?;
+        if parent.partitioned.is_some() {
+            change::exclude_users(cx, &parent).await?;
+        }
+        change::note_children(cx, &parent).await?;
+    }
+    change::refuse_waiting(cx, &table, "DROP TABLE")?;
+    change::exclude_users(cx, &table).await
 }
 
 /// Removes one object whose dependents are gone. It may have gone along with another one.
@@ -340,17 +349,16 @@ async fn change_table(
 
 async fn drop_table(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let table = index::current(cx, oid)?;
-    change::refuse_waiting(cx, &table, "DROP TABLE")?;
-    change::exclude_users(cx, &table).await?;
     let span = storage_of(&table);
-    let catalog = cx.txn.catalog().shared().clone();
+    let catalog = cx.txn.catalog().snapshot();
+    let successor = catalog.successor_of(oid).cloned();
     let indexes: Vec<Descriptor> = catalog.indexes_of(oid).cloned().map(Descriptor::Index).collect();
     for index in &indexes {
         change::remove(cx, index).await?;
     }
-    if let Some(successor) = catalog.successor_of(oid) {
+    if let Some(successor) = successor {
         super::truncate::drop_storage(cx, storage_of(&successor.table)).await?;
-        change::remove(cx, &Descriptor::Successor(successor.clone())).await?;
+        change::remove(cx, &Descriptor::Successor(successor)).await?;
     }
     change::remove(cx, &Descriptor::Table(table)).await?;
     super::truncate::drop_storage(cx, span).await

@@ -1,78 +1,44 @@
 //! LIKE in CREATE TABLE: the columns of another relation, and what else of it is asked for.
 
+use super::column::{Definition, sequence_of};
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
-use super::table::{Definition, owned_sequence};
+use super::stored::for_heirs;
 use super::unique_key::primary_key;
-use crate::catalog::{Column, Descriptor, IndexColumn, IndexDescriptor, IndexState, SequenceDescriptor};
+use super::{change, statistics};
+use crate::catalog::{
+    Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
+    SequenceDescriptor,
+};
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
+use crate::parse::definition::LikePart;
 use crate::privilege::Object;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{CheckConstraint, DataType, Ident, TableConstraint};
+use sqlparser::ast::{CheckConstraint, Ident, ObjectName, TableConstraint};
 
-/// What is copied beside names, types and NOT NULL.
-#[derive(Clone, Copy, Debug, Default)]
-struct Included {
-    comments: bool,
-    constraints: bool,
-    defaults: bool,
-    generated: bool,
-    identity: bool,
-    indexes: bool,
-}
-
-impl Included {
-    /// Reads `including a excluding b …`; the last word on a matter counts.
-    fn read(options: &str) -> Result<Included> {
-        let mut included = Included::default();
-        let words: Vec<&str> = options.split_whitespace().collect();
-        for option in words.chunks(2) {
-            let on = option[0] == "including";
-            match option.get(1).copied().unwrap_or_default() {
-                "all" => {
-                    let all = [on; 6];
-                    let [comments, constraints, defaults, generated, identity, indexes] = all;
-                    included = Included { comments, constraints, defaults, generated, identity, indexes };
-                }
-                "comments" => included.comments = on,
-                "constraints" => included.constraints = on,
-                "defaults" => included.defaults = on,
-                "generated" => included.generated = on,
-                "identity" => included.identity = on,
-                "indexes" => included.indexes = on,
-                // They say how PostgreSQL stores values.
-                "storage" | "compression" => {}
-                "statistics" if !on => {}
-                "statistics" => return Err(SqlError::not_built("LIKE ... INCLUDING STATISTICS")),
-                other => {
-                    let message = format!("syntax error at or near \"{other}\"");
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-                }
-            }
-        }
-        Ok(included)
-    }
-}
-
-/// Indexes to be made once the table is there.
-pub(super) struct Indexes {
+/// A table of which more is copied once the new one is there.
+pub(super) struct Source {
     of: Oid,
     /// Column numbers: there, and here.
     numbers: Vec<(i16, i16)>,
-    comments: bool,
+    parts: Vec<LikePart>,
+}
+
+impl Source {
+    fn here(&self, number: i16) -> i16 {
+        self.numbers.iter().find(|(there, _)| *there == number).map_or(0, |(_, here)| *here)
+    }
 }
 
 /// Adds the columns of a relation to a table.
 pub(super) async fn columns(
     definition: &mut Definition,
-    name: &DataType,
-    options: &str,
+    name: &ObjectName,
+    parts: &[LikePart],
     cx: &mut ExecContext<'_>,
-) -> Result<Option<Indexes>> {
-    let DataType::Custom(name, _) = name else { return Err(SqlError::internal("LIKE without a name")) };
-    let included = Included::read(options)?;
+) -> Result<Option<Source>> {
     let no_source = || match system_catalog(name, cx) {
         Some(_) => SqlError::not_built("LIKE with a system catalog"),
         None => no_relation(name, cx),
@@ -91,68 +57,90 @@ pub(super) async fn columns(
     let columns: Vec<Column> = columns.iter().filter(|c| !c.dropped).cloned().collect();
     let mut numbers = vec![];
     for column in columns {
-        numbers.push((column.number, add_column(definition, &source, column, included, cx).await?));
+        numbers.push((column.number, add_column(definition, source.oid(), column, parts, cx).await?));
     }
     let Descriptor::Table(table) = &*source else { return Ok(None) };
-    for check in table.checks.iter().filter(|_| included.constraints) {
+    for check in table.checks.iter().filter(|_| parts.contains(&LikePart::Constraints)) {
         definition.constraints.push(TableConstraint::Check(CheckConstraint {
             name: Some(Ident::with_quote('"', &check.name)),
-            expr: Box::new(crate::parse::expression(&check.expr)?),
-            no_inherit: false,
+            expr: Box::new(crate::parse::expression(&for_heirs(cx, table, &check.expr)?)?),
+            no_inherit: check.no_inherit,
             enforced: None,
         }));
     }
-    let indexes = Indexes { of: source.oid(), numbers, comments: included.comments };
-    Ok(included.indexes.then_some(indexes))
+    Ok(Some(Source { of: source.oid(), numbers, parts: parts.to_vec() }))
 }
 
 /// The number of the new column.
 async fn add_column(
     definition: &mut Definition,
-    source: &Descriptor,
+    source: Oid,
     column: Column,
-    included: Included,
+    parts: &[LikePart],
     cx: &mut ExecContext<'_>,
 ) -> Result<i16> {
-    let table = &mut definition.table;
-    if table.column_named(&column.name).is_some() {
-        let message = format!("column \"{}\" specified more than once", column.name);
-        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
-    }
-    let number = i16::try_from(table.columns.len() + 1)
-        .map_err(|_| SqlError::new(SqlState::TOO_MANY_COLUMNS, "too many columns"))?;
-    let old = column.number;
-    let identity = column.identity.filter(|_| included.identity);
-    table.columns.push(Column {
-        number,
-        default: column.default.filter(|_| included.defaults),
-        generated: column.generated.filter(|_| included.generated),
-        comment: column.comment.filter(|_| included.comments),
-        identity,
-        missing: None,
-        acl: None,
-        inherited: false,
-        ..column
-    });
-    if identity.is_none() {
+    let has = |part| parts.contains(&part);
+    let new = Column {
+        not_null: column.not_null,
+        default: column.default.filter(|_| has(LikePart::Defaults)),
+        generated: column.generated.filter(|_| has(LikePart::Generated)),
+        comment: column.comment.filter(|_| has(LikePart::Comments)),
+        identity: column.identity.filter(|_| has(LikePart::Identity)),
+        hints: ColumnHints {
+            statistics_target: None,
+            storage: column.hints.storage.filter(|_| has(LikePart::Storage)),
+            compression: column.hints.compression.filter(|_| has(LikePart::Compression)),
+        },
+        ..Column::new(0, column.name, column.ty)
+    };
+    let (has_default, is_identity) =
+        (new.default.is_some() || new.generated.is_some(), new.identity.is_some());
+    let number = definition.declare(new, cx)?;
+    definition.with_default.extend(has_default.then_some(number));
+    if !is_identity {
         return Ok(number);
     }
-    let ty = definition.table.columns[number as usize - 1].ty.oid;
-    owned_sequence(definition, number, ty, &[], cx).await?;
-    let owned = |d: &&std::sync::Arc<Descriptor>| matches!(&***d, Descriptor::Sequence(s) if s.owned_by == Some((source.oid(), old)));
-    let as_there = cx.txn.catalog().snapshot().objects().find(owned);
-    if let (Some(Descriptor::Sequence(there)), Some(new)) =
-        (as_there.map(|d| &**d), definition.sequences.last_mut())
+    definition.add_sequence(number, column.ty.oid, &[], cx).await?;
+    if let (Some(there), Some(new)) =
+        (sequence_of(cx, source, column.number), definition.sequences.last_mut())
     {
-        let SequenceDescriptor { start, increment, min, max, cache, cycle, .. } = *there;
+        let SequenceDescriptor { start, increment, min, max, cache, cycle, .. } = there;
         *new = SequenceDescriptor { start, increment, min, max, cache, cycle, ..new.clone() };
     }
     Ok(number)
 }
 
+/// Copies what needs the new table to be there.
+pub(super) async fn finish(source: &Source, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let has = |part| source.parts.contains(&part);
+    let (there, mut here) = (index::current(cx, source.of)?, index::current(cx, table)?);
+    for check in there.checks.iter().filter(|_| has(LikePart::Constraints) && has(LikePart::Comments)) {
+        here.checks
+            .iter_mut()
+            .filter(|own| own.name == check.name)
+            .for_each(|own| own.comment.clone_from(&check.comment));
+    }
+    for counted in there.statistics.iter().filter(|_| has(LikePart::Statistics)) {
+        let mut columns: Vec<i16> = counted.columns.iter().map(|number| source.here(*number)).collect();
+        columns.sort_unstable();
+        let names =
+            columns.iter().filter_map(|number| here.column(*number)).map(|column| column.name.as_str());
+        let names: Vec<&str> = names.chain(counted.expressions.iter().map(|_| "expr")).collect();
+        let taken = |name: &str| {
+            here.statistics.iter().any(|own| own.name == name)
+                || statistics::named(cx, here.schema, name).is_some()
+        };
+        let name = made_up(cx.txn.catalog().snapshot(), here.schema, &here.name, &names, "stat", taken);
+        let (oid, schema, owner) = (cx.node.next_oid().await?, here.schema, cx.info.role);
+        here.statistics.push(ExtendedStatistics { oid, name, schema, owner, columns, ..counted.clone() });
+    }
+    change::replace(cx, Descriptor::Table(here)).await?;
+    if has(LikePart::Indexes) { make_indexes(source, table, cx).await } else { Ok(()) }
+}
+
 /// Makes the indexes of the other table for this one, under names of their own.
-pub(super) async fn make_indexes(copied: &Indexes, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    let here = |number: i16| copied.numbers.iter().find(|(there, _)| *there == number).map_or(0, |n| n.1);
+async fn make_indexes(copied: &Source, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (here, comments) = (|number| copied.here(number), copied.parts.contains(&LikePart::Comments));
     let there: Vec<IndexDescriptor> = cx.txn.catalog().snapshot().indexes_of(copied.of).cloned().collect();
     for index in there {
         let table = index::current(cx, table)?;
@@ -173,8 +161,8 @@ pub(super) async fn make_indexes(copied: &Indexes, table: Oid, cx: &mut ExecCont
         let name = made_up(catalog, table.schema, &table.name, &names, suffix, |_| false);
         let constraint = if is_constraint { cx.node.next_oid().await? } else { Oid::NONE };
         let state = IndexState::Public;
-        let comment = index.comment.clone().filter(|_| copied.comments);
-        let constraint_comment = index.constraint_comment.clone().filter(|_| copied.comments);
+        let comment = index.comment.clone().filter(|_| comments);
+        let constraint_comment = index.constraint_comment.clone().filter(|_| comments);
         let new = IndexDescriptor {
             parent: Oid::NONE,
             name,

@@ -4,7 +4,7 @@ use super::binding::with_binder;
 use super::names::{self, find, fold, no_relation, table};
 use super::respell::with_fixed_times;
 use super::stored::named_by_oid;
-use super::{change, index, partition, role};
+use super::{change, index, role};
 use crate::bind::{TextKind, bind_policy, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::access::ExecContext;
@@ -38,7 +38,6 @@ pub(super) async fn create(create: &CreatePolicy, cx: &mut ExecContext<'_>) -> R
 /// The table, once nobody uses it; only its owner may change its policies.
 async fn own_table(name: &ObjectName, cx: &mut ExecContext<'_>) -> Result<TableDescriptor> {
     let found = table(name, cx)?;
-    partition::refuse(&found, "a policy")?;
     change::require_owner(cx, "table", &found.name, found.owner)?;
     change::exclude_users(cx, &found).await?;
     index::current(cx, found.oid)

@@ -1,8 +1,9 @@
 //! New names. What uses an object knows it by OID or column number; only the expressions that a table
 //! keeps as text name its columns, and they are written anew. What they name otherwise keeps its name.
 
+use super::family::{self, Gift, refused};
 use super::stored::StoredText;
-use super::{change, constraint as constraints, index};
+use super::{change, check, column as columns, constraint as constraints, index};
 use crate::bind::{bind_policy, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
@@ -18,7 +19,9 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
             conditions.filter(|condition| bind_policy(catalog, cx.info, table, *condition).is_err());
         let checks = table.checks.iter().map(|check| &check.expr);
         let texts = checks.chain(table.columns.iter().filter_map(|column| column.generated.as_ref()));
-        let texts = texts.filter(|text| bind_stored_expr(catalog, text, Some(table), None).is_err());
+        let key = table.partitioned.iter().flat_map(|key| &key.columns).filter_map(|part| part.expr.as_ref());
+        let texts =
+            texts.chain(key).filter(|text| bind_stored_expr(catalog, text, Some(table), None).is_err());
         conditions.count() + texts.count()
     };
     let tables = catalog.objects().filter_map(|d| match &**d {
@@ -31,7 +34,9 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
 /// 0A000 for a renaming that an expression would miss; `before`: how many did not bind without it.
 fn refuse_loss(before: usize, cx: &ExecContext<'_>) -> Result<()> {
     if unbound(cx) > before {
-        return Err(SqlError::not_built("renaming what a check or a policy names in this way"));
+        return Err(SqlError::not_built(
+            "renaming what a check, a partition key or a policy names in this way",
+        ));
     }
     Ok(())
 }
@@ -60,7 +65,13 @@ pub(super) async fn relation(oid: Oid, name: String, cx: &mut ExecContext<'_>) -
     refuse_loss(before, cx)
 }
 
-pub(super) async fn column(oid: Oid, old: &str, new: String, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn column(
+    oid: Oid,
+    old: &str,
+    new: String,
+    only: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let before = unbound(cx);
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     match found.as_deref() {
@@ -77,17 +88,7 @@ pub(super) async fn column(oid: Oid, old: &str, new: String, cx: &mut ExecContex
             ty.columns.iter_mut().filter(|c| c.name == old).for_each(|c| c.name.clone_from(&new));
             return change::replace(cx, Descriptor::Composite(ty)).await;
         }
-        Some(Descriptor::Table(table)) => {
-            let mut table = table.clone();
-            refuse_taken(table.live_columns().map(|c| &*c.name), &table.name, old, &new)?;
-            let number = table.column_named(old).map_or(0, |c| c.number);
-            for index in renamed_indexes(cx, &table, number, &new) {
-                change::replace(cx, Descriptor::Index(index)).await?;
-            }
-            constraints::rename_in_texts(cx, &mut table, number, &new);
-            table.columns[number as usize - 1].name = new;
-            change::replace(cx, Descriptor::Table(table)).await?;
-        }
+        Some(Descriptor::Table(table)) => in_family(table, old, &new, only, cx).await?,
         Some(other) => {
             let message = format!("cannot rename columns of relation \"{}\"", other.name());
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -95,6 +96,37 @@ pub(super) async fn column(oid: Oid, old: &str, new: String, cx: &mut ExecContex
         None => return Err(SqlError::internal("relation vanished during DDL")),
     }
     refuse_loss(before, cx)
+}
+
+/// Renames a column of a table and of all below it.
+async fn in_family(
+    table: &TableDescriptor,
+    old: &str,
+    new: &str,
+    only: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    if only && family::has_children(cx, table.oid) {
+        return Err(refused(format!("inherited column \"{old}\" must be renamed in child tables too")));
+    }
+    columns::refuse_system(table, old, "rename")?;
+    let members = family::members(cx, table.oid, false);
+    if table.column_named(old).is_some() && Gift::Column(old).first_from_outside(cx, &members).is_some() {
+        return Err(refused(format!("cannot rename inherited column \"{old}\"")));
+    }
+    for member in members {
+        let mut table = family::take(cx, member).await?;
+        refuse_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
+        columns::refuse_system_name(new)?;
+        let number = table.column_named(old).map_or(0, |c| c.number);
+        for index in renamed_indexes(cx, &table, number, new) {
+            change::replace(cx, Descriptor::Index(index)).await?;
+        }
+        constraints::rename_in_texts(cx, &mut table, number, new);
+        new.clone_into(&mut table.columns[number as usize - 1].name);
+        change::replace(cx, Descriptor::Table(table)).await?;
+    }
+    Ok(())
 }
 
 fn refuse_taken<'n>(
@@ -140,8 +172,17 @@ fn renamed_indexes(
     indexes
 }
 
-pub(super) async fn constraint(oid: Oid, old: &str, new: String, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn constraint(
+    oid: Oid,
+    old: &str,
+    new: String,
+    only: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let mut table = index::current(cx, oid)?;
+    if let Some(found) = check::named(&table, old) {
+        return check::rename(cx, oid, found, &new, only).await;
+    }
     let catalog = cx.txn.catalog().snapshot();
     let index = catalog.indexes_of(oid).find(|i| i.constraint != Oid::NONE && i.name == old);
     if let Some(mut index) = index.cloned() {
@@ -154,7 +195,6 @@ pub(super) async fn constraint(oid: Oid, old: &str, new: String, cx: &mut ExecCo
     }
     constraints::refuse_taken(cx, &table, &new)?;
     let keys = table.foreign_keys.iter_mut().map(|k| &mut k.name);
-    let checks = table.checks.iter_mut().map(|c| &mut c.name);
-    keys.chain(checks).filter(|name| *name == old).for_each(|name| name.clone_from(&new));
+    keys.filter(|name| *name == old).for_each(|name| name.clone_from(&new));
     change::replace(cx, Descriptor::Table(table)).await
 }

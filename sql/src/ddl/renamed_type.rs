@@ -109,7 +109,12 @@ impl Renaming<'_> {
         }
         let checks = table.checks.iter_mut().map(|check| &mut check.expr);
         let counted = table.statistics.iter_mut().flat_map(|statistics| &mut statistics.expressions);
-        self.texts(checks.chain(counted), home, TextKind::Value(Some(old), None));
+        let key = table
+            .partitioned
+            .iter_mut()
+            .flat_map(|key| &mut key.columns)
+            .filter_map(|part| part.expr.as_mut());
+        self.texts(checks.chain(counted).chain(key), home, TextKind::Value(Some(old), None));
         for policy in &mut table.row_security.policies {
             self.texts(&mut policy.using, home, TextKind::Policy(old, &policy.using_relations));
             self.texts(&mut policy.check, home, TextKind::Policy(old, &policy.check_relations));

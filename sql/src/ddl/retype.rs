@@ -1,47 +1,112 @@
 //! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a successor, which a job fills beside its
-//! readers and writers (`table::successor`, `jobs`). Otherwise the rows are written anew at once.
+//! readers and writers (`table::successor`, `jobs`). Otherwise, and in a family, the rows are written anew at once.
 
 use super::binding::{self, bind_default, bind_text, resolve_type};
-use super::column::sequence_of;
+use super::column::{position, sequence_of};
+use super::family::{self, Gift, refused};
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
 use super::{
-    change, composite, constraint, exclusion, foreign_key, index, online, rewrite, sequence, stored,
+    change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::bind::Names;
 use crate::catalog::{Descriptor, SuccessorDescriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
+use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
 use crate::parse::definition::SequenceOption;
 use crate::plan::ColumnSource;
 use crate::shared::{JobKind, JobRecord};
-use crate::table::{Successor, TableCodec};
+use crate::table::Successor;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
-use std::sync::Arc;
 
-/// By the assignment cast, or by USING over the row as it is.
+/// In a table and all below it: by the assignment cast, or by USING over the row as it is.
 pub(super) async fn alter(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    name: &str,
+    to: (&DataType, Option<&ObjectName>),
+    mut using: Option<String>,
+    only: bool,
+) -> Result<()> {
+    let members = family::members(cx, table.oid, false);
+    refuse_column(cx, table, name, &members, only)?;
+    if using.is_some() && table.columns[position(table, name)?].generated.is_some() {
+        let message = "cannot specify USING when altering type of generated column";
+        return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
+            .with_detail(format!("Column \"{name}\" is a generated column.")));
+    }
+    if members.len() > 1 {
+        // No moment may see two types in one family.
+        cx.txn.steps = Steps::One;
+        using = using.map(|text| stored::for_heirs(cx, table, &text)).transpose()?;
+        for member in &members {
+            family::take(cx, *member).await?;
+        }
+    }
+    let mut rewritten = vec![];
+    for member in members {
+        let table = index::current(cx, member)?;
+        let at = position(&table, name)?;
+        if alter_one(cx, table, at, to, using.as_deref()).await? {
+            rewritten.push((member, at));
+        }
+    }
+    for (member, at) in rewritten {
+        look_again(cx, member, at).await?;
+    }
+    Ok(())
+}
+
+/// 42P16 for a column that has to keep its type for the sake of its family.
+fn refuse_column(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    name: &str,
+    members: &[Oid],
+    only: bool,
+) -> Result<()> {
+    let gift = Gift::Column(name);
+    if !gift.givers(cx, table).is_empty() {
+        return Err(refused(format!("cannot alter inherited column \"{name}\"")));
+    }
+    partition::refuse_key_column(cx, table.oid, name, "alter")?;
+    if only && members.len() > 1 {
+        return Err(refused(format!(
+            "type of inherited column \"{name}\" must be changed in child tables too"
+        )));
+    }
+    if let Some(member) = gift.first_from_outside(cx, members) {
+        let member = index::current(cx, member)?.name;
+        return Err(refused(format!("cannot alter inherited column \"{name}\" of relation \"{member}\"")));
+    }
+    members.iter().try_for_each(|member| partition::refuse_key_column(cx, *member, name, "alter"))
+}
+
+/// In one table; whether its rows have been written anew.
+async fn alter_one(
     cx: &mut ExecContext<'_>,
     mut table: TableDescriptor,
     at: usize,
     (data_type, collation): (&DataType, Option<&ObjectName>),
-    using: Option<String>,
-) -> Result<()> {
+    using: Option<&str>,
+) -> Result<bool> {
     let to = binding::collated(cx, resolve_type(cx, data_type)?, collation)?;
+    let own_row = crate::oid::derived::row_type(table.oid);
+    composite::refuse_member(cx.txn.catalog().snapshot(), &table.columns[at].name, to, own_row)?;
     composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
     refuse_users(cx, &table, at)?;
     exclusion::refuse_type(cx, &table, at as i16 + 1)?;
     let (name, from) = (table.columns[at].name.clone(), table.columns[at].ty);
-    let text = match &using {
-        Some(using) => stored::kept_text(cx, using.clone(), Some(&table)),
+    let text = match using {
+        Some(using) => stored::kept_text(cx, using.to_owned(), Some(&table)),
         None => format!("\"{}\"", name.replace('"', "\"\"")),
     };
     let value = match bind_text(cx, &text, Some(&table), to) {
         Ok(expr) => Ok(expr),
-        Err(error) => match row_value::statement(cx, using.as_deref().unwrap_or(&text), &table, to, &error) {
+        Err(error) => match row_value::statement(cx, using.unwrap_or(&text), &table, to, &error) {
             Some(statement) if using.is_some() => Err(statement),
             _ => return Err(cannot_cast(cx, error, &name, to, data_type, using.is_some())),
         },
@@ -52,7 +117,7 @@ pub(super) async fn alter(
     table.columns[at].hints.storage = None;
     if using.is_none() && holds_all(from, to) {
         change::exclude_users(cx, &old.table).await?;
-        return change::replace(cx, Descriptor::Table(table)).await;
+        return change::replace(cx, Descriptor::Table(table)).await.map(|()| false);
     }
     table.columns[at].missing = None;
     table.layouts.clear();
@@ -66,7 +131,7 @@ pub(super) async fn alter(
         let successor = SuccessorDescriptor { oid: Oid::NONE, table, column, value: text, merges };
         // An expression that needs the session's search path means nothing to the writers of others: it is done at once.
         if Successor::new(&successor, &old.table, cx.txn.catalog().snapshot()).is_ok() {
-            return begin(cx, successor).await;
+            return begin(cx, successor).await.map(|()| false);
         }
         table = successor.table;
     }
@@ -80,22 +145,15 @@ pub(super) async fn alter(
         }
         Err(statement) => statement,
     };
-    write_anew(cx, &old, table, at, value).await
+    rewrite::rewrite_rows(cx, &old, table, &[(at, value)]).await.map(|()| true)
 }
 
-/// Writes all rows with another value in a column, and looks at them again with what the table asks of them.
-async fn write_anew(
-    cx: &mut ExecContext<'_>,
-    old: &Arc<TableCodec>,
-    table: TableDescriptor,
-    at: usize,
-    value: RowValue,
-) -> Result<()> {
-    let (oid, number, ty) = (table.oid, at as i16 + 1, table.columns[at].ty.oid);
-    rewrite::rewrite_rows(cx, old, table, &[(at, value)]).await?;
+/// Looks at rows that have another value in a column with what their table asks of them.
+async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, at: usize) -> Result<()> {
     let table = index::current(cx, oid)?;
+    let (number, ty) = (at as i16 + 1, table.columns[at].ty.oid);
     for check in table.checks.iter().filter(|check| !check.not_valid) {
-        constraint::validate_check(cx, &table, check).await?;
+        check::check_rows(cx, &table, check).await?;
     }
     foreign_key::check_again(cx, oid, number).await?;
     widen_sequence(cx, oid, number, ty).await
@@ -126,7 +184,8 @@ fn may_succeed(
     let is_bound = table.columns[at].identity.is_some()
         || !foreign_key::over(catalog, table.oid, at as i16 + 1).is_empty();
     online::may_take_steps(cx, table)
-        && table.partition.is_none()
+        && table.parents().next().is_none()
+        && !catalog.heads_family(table)
         && is_plain
         && (is_wider || !is_bound)
         && !crate::bind::may_change(expr)

@@ -70,7 +70,6 @@ pub(super) fn session_within(create: &Statement, cx: &ExecContext<'_>) -> Result
 pub(super) fn refuse_elsewhere(element: &Statement, schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let (name, is_temporary) = match &element.body {
         Body::Ddl(ast) => match &**ast {
-            Ast::CreateTable(create) => (create.name.clone(), create.temporary),
             Ast::CreateIndex(create) if create.concurrently => {
                 let message = "CREATE INDEX CONCURRENTLY cannot run inside a transaction block";
                 return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
@@ -80,6 +79,7 @@ pub(super) fn refuse_elsewhere(element: &Statement, schema: Oid, cx: &ExecContex
         },
         Body::Definition(definition) => match &**definition {
             Definition::CreateView(create) => (create.name.clone(), create.temporary),
+            Definition::CreateTable(create) => (create.name.clone(), create.temporary),
             Definition::CreateTableAs(create) => (create.name.clone(), create.temporary),
             Definition::CreateSequence { name, temporary, .. } => (name.clone(), *temporary),
             Definition::CreateTrigger(create) => (create.table.clone(), false),

@@ -29,7 +29,6 @@ pub(crate) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
 
 async fn read_by_crate(ast: &Ast, cx: &mut ExecContext<'_>) -> Result<String> {
     let tag = match ast {
-        Ast::CreateTable(create) => return table::create(create, cx).await,
         Ast::CreateIndex(create) => return index::create(create, cx).await,
         Ast::CreateSchema {
             schema_name,
@@ -89,6 +88,9 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         }
         Definition::Restore(what) => Box::pin(restore::run(what, cx)).await?,
         Definition::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
+        Definition::CreateTable(create) => {
+            Box::pin(table::create(create, cx)).await.map(|()| "CREATE TABLE")?
+        }
         Definition::CreateTableAs(create) => return create_as::create(create, cx).await,
         Definition::CreateSchema { schema, elements } => {
             Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
@@ -112,8 +114,8 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::CreateCollation { name, if_not_exists, parameters } => {
             collation::create(name, *if_not_exists, parameters, cx).await.map(|()| "CREATE COLLATION")?
         }
-        Definition::Alter { kind, name, if_exists, actions } => {
-            alter_object(*kind, name, *if_exists, actions, cx).await?;
+        Definition::Alter { kind, name, if_exists, only, actions } => {
+            alter_object(*kind, name, *if_exists, *only, actions, cx).await?;
             return Ok(format!("ALTER {}", kind.tag()));
         }
         Definition::Drop { kind, concurrently, if_exists, names, cascade, .. } => {
@@ -205,17 +207,18 @@ async fn alter_object(
     kind: ObjectKind,
     name: &ObjectName,
     if_exists: bool,
+    only: bool,
     actions: &[AlterAction],
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let only = actions.first().ok_or_else(|| SqlError::internal("ALTER without an action"));
+    let first = actions.first().ok_or_else(|| SqlError::internal("ALTER without an action"));
     match kind {
-        ObjectKind::Schema => schema::alter(name, only?, cx).await,
-        ObjectKind::Database => database::alter(name, only?, cx).await,
-        ObjectKind::Collation => collation::alter(name, only?, cx).await,
-        ObjectKind::Extension => extension::alter(name, only?, cx).await,
-        ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, cx).await,
-        _ => alter::relation(kind, name, if_exists, actions, cx).await,
+        ObjectKind::Schema => schema::alter(name, first?, cx).await,
+        ObjectKind::Database => database::alter(name, first?, cx).await,
+        ObjectKind::Collation => collation::alter(name, first?, cx).await,
+        ObjectKind::Extension => extension::alter(name, first?, cx).await,
+        ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, only, cx).await,
+        _ => Box::pin(alter::relation(kind, name, if_exists, only, actions, cx)).await,
     }
 }
 

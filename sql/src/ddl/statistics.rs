@@ -82,7 +82,7 @@ fn refuse_columns(columns: &[i16], expressions: &[String]) -> Result<()> {
 }
 
 /// The table that has statistics of that name, and their OID.
-fn named(cx: &ExecContext<'_>, schema: Oid, name: &str) -> Option<(Oid, Oid)> {
+pub(super) fn named(cx: &ExecContext<'_>, schema: Oid, name: &str) -> Option<(Oid, Oid)> {
     cx.txn.catalog().snapshot().objects().find_map(|d| match &**d {
         Descriptor::Table(table) => {
             let found = table.statistics.iter().find(|s| s.schema == schema && s.name == name)?;

@@ -1,17 +1,20 @@
 //! Expressions that descriptors keep as SQL text: defaults, checks, generated columns, index columns, policies,
 //! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
 
-use super::binding::{bind_default, with_binder};
+use super::binding::{Place, bind_default, check_place, with_binder};
 use super::respell::with_fixed_times;
-use crate::bind::{TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called};
+use crate::bind::{
+    Names, TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called,
+};
 use crate::catalog::{CatalogSnapshot, NEXTVAL, TableDescriptor, kept_function};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
+use crate::pgcatalog::expression::{Kind, Style, shown};
 use crate::quote::quote_identifier;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlState, privilege};
+use crate::{Oid, Result, SqlError, SqlState, privilege};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
@@ -96,6 +99,50 @@ impl StoredText {
         }
         text
     }
+
+    /// The text without the table's name before its columns: so it means the same in the tables below, and after a
+    /// renaming.
+    pub(super) fn unqualified(&self, catalog: &CatalogSnapshot, table: &TableDescriptor) -> String {
+        let mut text = self.text.clone();
+        if !text.contains('.') {
+            return text;
+        }
+        let mut places = BTreeSet::new();
+        if let Ok(expr) = bind_stored_expr(catalog, &text, Some(table), None) {
+            expr.walk(&mut |e| match &e.kind {
+                ExprKind::Column(c) if c.column != 0 => places.extend(e.at),
+                _ => {}
+            });
+        }
+        for place in places.into_iter().rev() {
+            loop {
+                let end = identifier_end(&text, place);
+                if !text[end..].starts_with('.') || text[end..].starts_with(".*") {
+                    break;
+                }
+                text.replace_range(place..=end, "");
+            }
+        }
+        text
+    }
+}
+
+/// An expression over a table as the tables below it keep it: 0A000 if it reads the whole row, whose type is another there.
+pub(super) fn for_heirs(cx: &ExecContext<'_>, parent: &TableDescriptor, text: &str) -> Result<String> {
+    let (catalog, text) = (cx.txn.catalog().snapshot(), StoredText::new(text));
+    if text.reads(catalog, parent, 0) {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "cannot convert whole-row table reference",
+        ));
+    }
+    Ok(text.unqualified(catalog, parent))
+}
+
+/// An expression in PostgreSQL's spelling: two that are written differently and mean the same have the same.
+pub(super) fn spelling(cx: &ExecContext<'_>, table: &TableDescriptor, text: &str) -> String {
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    shown(&names, table, Kind::Expression, text, Style::Plain)
 }
 
 /// Where the identifier that starts at `at` ends.
@@ -184,6 +231,7 @@ pub(super) fn default_text(
     ty: TypeRef,
 ) -> Result<Option<String>> {
     let text = kept_value(cx, value.to_string(), None, ty);
+    check_place(cx, Place::Default, &text, None)?;
     let bound = bind_default(cx, &text, ty)?;
     if matches!(bound.kind, ExprKind::Const(Datum::Null)) {
         return Ok(None);

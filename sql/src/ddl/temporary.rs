@@ -88,11 +88,16 @@ pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
         Descriptor::Table(table) => Some((table.oid, table.on_commit)),
         _ => None,
     });
-    let tables: Vec<(Oid, OnCommit)> = tables.filter(|(_, what)| *what != OnCommit::PreserveRows).collect();
+    let mut tables: Vec<(Oid, OnCommit)> =
+        tables.filter(|(_, what)| *what != OnCommit::PreserveRows).collect();
+    // A table that goes takes those below it along.
+    tables.sort_by_key(|(_, what)| *what == OnCommit::Drop);
     for (table, what) in tables {
         match what {
             OnCommit::Drop => {
-                Box::pin(super::drop::with_dependents(&[dependency::Object::Whole(table)], true, cx)).await?
+                let all =
+                    dependency::all_of(cx.txn.catalog().snapshot(), &[dependency::Object::Whole(table)]);
+                Box::pin(super::drop::remove(all, cx)).await?;
             }
             _ => {
                 refuse_kept_children(table, cx)?;
@@ -100,7 +105,7 @@ pub(crate) async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
                 // All rows are of this transaction: most often they are still with it.
                 cx.txn.open(cx.node).forget_writes(&codec.storage_span());
                 if !Box::pin(super::rewrite::is_empty(cx, &codec)).await? {
-                    Box::pin(super::truncate::empty(cx, table, false)).await?;
+                    Box::pin(super::truncate::empty(cx, table)).await?;
                 }
             }
         }

@@ -1,12 +1,13 @@
 //! TRUNCATE: the table takes fresh storage; the old one is deleted with the same commit.
 
-use super::{change, index, names, partition, table};
+use super::{change, family, index, names, table};
 use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::write::trigger;
 use crate::privilege::Object;
 use crate::words::{Privileges, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
+use rustc_hash::FxHashSet;
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use storage::engine::Span;
 
@@ -15,78 +16,102 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     if truncate.partitions.is_some() || truncate.if_exists || truncate.on_cluster.is_some() {
         return Err(SqlError::not_built("this form of TRUNCATE"));
     }
-    let mut tables = vec![];
+    let mut all = Emptied::default();
     for target in &truncate.table_names {
         let table = names::table(&target.name, cx)?;
-        if table.materialized.is_some() {
-            let message = format!("\"{}\" is not a table", table.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        refuse_table(cx, &table, target.only)?;
+        all.add(table.oid);
+        for member in cx.txn.catalog().snapshot().family(table.oid).into_iter().filter(|_| !target.only) {
+            if !family::is_of_other_session(cx, member) {
+                all.add(member.oid);
+            }
         }
-        if target.only && table.partitioned.is_some() {
-            return Err(SqlError::new(
-                SqlState::WRONG_OBJECT_TYPE,
-                "cannot truncate only a partitioned table",
-            )
-            .with_hint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly."));
-        }
-        tables.push(table);
     }
-    let cascade = matches!(truncate.cascade, Some(CascadeOption::Cascade));
-    add_referencing(&mut tables, cascade, cx)?;
-    let all: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
-    for descriptor in &tables {
-        let catalog = cx.txn.catalog().snapshot();
-        let object = Object::table(descriptor);
-        object.require(catalog, cx.info.role, Privileges::TRUNCATE, &descriptor.name)?;
+    add_referencing(&mut all, matches!(truncate.cascade, Some(CascadeOption::Cascade)), cx)?;
+    for table in &all.in_order {
+        let table = index::current(cx, *table)?;
+        change::refuse_waiting(cx, &table, "TRUNCATE")?;
+        change::exclude_users(cx, &table).await?;
     }
-    for table in &all {
+    for table in &all.in_order {
         trigger::truncated(*table, TriggerTiming::Before, cx).await?;
     }
-    for descriptor in tables {
-        change::refuse_waiting(cx, &descriptor, "TRUNCATE")?;
-        if descriptor.partition.is_some() {
-            partition::empty(cx, &descriptor).await?;
-            continue;
-        }
-        let restart = matches!(truncate.identity, Some(TruncateIdentityOption::Restart));
-        empty(cx, descriptor.oid, restart).await?;
+    for table in &all.in_order {
+        empty(cx, *table).await?;
     }
-    for table in &all {
+    if matches!(truncate.identity, Some(TruncateIdentityOption::Restart)) {
+        restart_sequences(cx, &all.known).await?;
+    }
+    for table in &all.in_order {
         trigger::truncated(*table, TriggerTiming::After, cx).await?;
     }
     Ok("TRUNCATE TABLE")
 }
 
+/// The tables of one TRUNCATE, each once.
+#[derive(Default)]
+struct Emptied {
+    in_order: Vec<Oid>,
+    known: FxHashSet<Oid>,
+}
+
+impl Emptied {
+    fn add(&mut self, table: Oid) {
+        if self.known.insert(table) {
+            self.in_order.push(table);
+        }
+    }
+}
+
+/// The privilege on a table is that on all below it.
+fn refuse_table(cx: &ExecContext<'_>, table: &TableDescriptor, only: bool) -> Result<()> {
+    if table.materialized.is_some() {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", table.name)));
+    }
+    Object::table(table).require(
+        cx.txn.catalog().snapshot(),
+        cx.info.role,
+        Privileges::TRUNCATE,
+        &table.name,
+    )?;
+    if only && table.partitioned.is_some() {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot truncate only a partitioned table")
+            .with_hint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly."));
+    }
+    Ok(())
+}
+
 /// Referencing tables come along under CASCADE; else they are refused.
-fn add_referencing(tables: &mut Vec<TableDescriptor>, cascade: bool, cx: &ExecContext<'_>) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    let mut at = 0;
-    while at < tables.len() {
-        let name = tables[at].name.clone();
-        let keys = catalog.keys_over(&tables[at]).into_iter();
+fn add_referencing(all: &mut Emptied, cascade: bool, cx: &mut ExecContext<'_>) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let (mut at, mut seen) = (0, FxHashSet::default());
+    while let Some(table) = all.in_order.get(at).and_then(|table| catalog.table(*table)) {
+        let keys = catalog.keys_over(table).into_iter().filter(|(_, key)| seen.insert(key.oid));
         for (child, _) in keys.flat_map(|key| catalog.key_with_copies(key)) {
-            if tables.iter().any(|t| t.oid == child.oid) {
+            if all.known.contains(&child.oid) {
                 continue;
             }
+            let name = &child.name;
             if !cascade {
-                return Err(SqlError::new(
-                    SqlState::FEATURE_NOT_SUPPORTED,
-                    "cannot truncate a table referenced in a foreign key constraint",
-                )
-                .with_detail(format!("Table \"{}\" references \"{name}\".", child.name))
-                .with_hint(format!(
-                    "Truncate table \"{}\" at the same time, or use TRUNCATE ... CASCADE.",
-                    child.name
-                )));
+                let message = "cannot truncate a table referenced in a foreign key constraint";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                    .with_detail(format!("Table \"{name}\" references \"{}\".", table.name))
+                    .with_hint(format!(
+                        "Truncate table \"{name}\" at the same time, or use TRUNCATE ... CASCADE."
+                    )));
             }
-            tables.push(child.clone());
+            let message = format!("truncate cascades to table \"{name}\"");
+            cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+            refuse_table(cx, child, false)?;
+            all.add(child.oid);
         }
         at += 1;
     }
     Ok(())
 }
 
-pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid, restart_identity: bool) -> Result<()> {
+/// Empties one table, and none below it.
+pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid) -> Result<()> {
     let mut descriptor = index::current(cx, oid)?;
     change::exclude_users(cx, &descriptor).await?;
     let codec = super::rewrite::codec(cx, oid)?;
@@ -95,17 +120,13 @@ pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid, restart_identity: 
     descriptor.storage_id = table::fresh_storage(cx, &descriptor).await?;
     table::set_layout(&mut descriptor);
     change::replace(cx, Descriptor::Table(descriptor)).await?;
-    drop_storage(cx, old).await?;
-    if restart_identity {
-        restart_sequences(cx, oid).await?;
-    }
-    Ok(())
+    drop_storage(cx, old).await
 }
 
-async fn restart_sequences(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
+async fn restart_sequences(cx: &mut ExecContext<'_>, tables: &FxHashSet<Oid>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let owned = catalog.objects().filter_map(|d| match &**d {
-        Descriptor::Sequence(s) if s.owned_by.is_some_and(|(t, _)| t == table) => Some(s.clone()),
+        Descriptor::Sequence(s) if s.owned_by.is_some_and(|(t, _)| tables.contains(&t)) => Some(s.clone()),
         _ => None,
     });
     for mut sequence in owned.collect::<Vec<_>>() {

@@ -1,37 +1,25 @@
 //! Typed tables: their columns are the attributes of a composite type, and stay so.
 
-use super::names::{display, fold};
-use super::table::{Definition, apply_option, new_column};
-use super::{change, types};
-use crate::catalog::{CatalogSnapshot, CompositeDescriptor, Descriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
+use super::names::display;
+use super::{alter, change, column, family, types};
+use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
+use crate::exec::access::{ExecContext, Steps};
 use crate::parse::definition::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{ColumnDef, DataType, ObjectName};
+use sqlparser::ast::ObjectName;
 
-/// Adds the columns of CREATE TABLE … OF; `options`: what is said of some of them.
-pub(super) async fn columns(
-    definition: &mut Definition,
-    name: &DataType,
-    options: &[ColumnDef],
-    cx: &mut ExecContext<'_>,
+/// Gives a new table the columns of CREATE TABLE … OF.
+pub(super) fn add_columns(
+    table: &mut TableDescriptor,
+    name: &ObjectName,
+    cx: &ExecContext<'_>,
 ) -> Result<()> {
-    let DataType::Custom(name, _) = name else { return Err(SqlError::internal("OF without a type")) };
     let of = type_named(name, cx)?;
-    let is_one = |name: &str| of.columns.iter().any(|attribute| !attribute.dropped && attribute.name == name);
-    if let Some(other) = options.iter().map(|given| fold(&given.name)).find(|name| !is_one(name)) {
-        let message = format!("column \"{other}\" does not exist");
-        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
-    }
     for attribute in of.columns.iter().filter(|attribute| !attribute.dropped) {
-        let number = new_column(definition, attribute.name.clone(), cx, |_| Ok(attribute.ty))?;
-        for given in options.iter().filter(|given| fold(&given.name) == attribute.name) {
-            for option in &given.options {
-                apply_option(definition, number, option.name.as_ref(), &option.option, cx).await?;
-            }
-        }
+        column::refuse_system_name(&attribute.name)?;
+        column::push(table, Column::new(0, attribute.name.clone(), attribute.ty))?;
     }
-    definition.table.of_type = of.oid;
+    table.of_type = of.oid;
     Ok(())
 }
 
@@ -60,6 +48,9 @@ pub(super) async fn alter(
     table.of_type = match of {
         Some(name) => {
             let of = type_named(name, cx)?;
+            if table.parents().next().is_some() {
+                return Err(refused("typed tables cannot inherit"));
+            }
             require_columns(&table, &of)?;
             of.oid
         }
@@ -109,13 +100,33 @@ pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Re
     Err(refused(format!("cannot {what} typed table")))
 }
 
-/// 2BP01 for a change of a type whose tables would have to follow.
-pub(super) fn refuse_type_change(catalog: &CatalogSnapshot, ty: &CompositeDescriptor) -> Result<()> {
+/// Does to the tables of a type what is about to happen to an attribute; 2BP01 if `only` the type is to change.
+pub(super) async fn follow(
+    cx: &mut ExecContext<'_>,
+    ty: &CompositeDescriptor,
+    action: &AlterAction,
+    only: bool,
+) -> Result<()> {
     let follows = |object: &Descriptor| matches!(object, Descriptor::Table(t) if t.of_type == ty.oid);
-    if !catalog.objects().any(|object| follows(object)) {
-        return Ok(());
+    let objects = cx.txn.catalog().snapshot().objects();
+    let mut tables: Vec<Oid> = objects.filter(|object| follows(object)).map(|object| object.oid()).collect();
+    tables.sort_unstable();
+    if only && !tables.is_empty() {
+        let message = format!("cannot alter type \"{}\" because it is the type of a typed table", ty.name);
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+            .with_hint("Use ALTER ... CASCADE to alter the typed tables too."));
     }
-    let message = format!("cannot alter type \"{}\" because it is the type of a typed table", ty.name);
-    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
-        .with_hint("Use ALTER ... CASCADE to alter the typed tables too."))
+    let action = match action.clone() {
+        AlterAction::DropColumn { name, if_exists, .. } => {
+            AlterAction::DropColumn { name, if_exists, cascade: true }
+        }
+        other => other,
+    };
+    // The type and its tables change together.
+    cx.txn.steps = Steps::One;
+    for table in tables {
+        family::take(cx, table).await?;
+        alter::apply(table, &action, false, cx).await?;
+    }
+    Ok(())
 }

@@ -145,6 +145,7 @@ pub(super) async fn alter(
     kind: ObjectKind,
     name: &ObjectName,
     actions: &[AlterAction],
+    only: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let found = find(name, cx)?.ok_or_else(|| {
@@ -157,7 +158,7 @@ pub(super) async fn alter(
     let mut ty = match &*found {
         Descriptor::Type(ty) => ty.clone(),
         other if kind == ObjectKind::Domain => return Err(no_domain(other.name())),
-        other => return composite::change(other.oid(), actions, cx).await,
+        other => return composite::change(other.oid(), actions, only, cx).await,
     };
     let action = actions.first().ok_or_else(|| SqlError::internal("ALTER without an action"))?;
     if kind == ObjectKind::Domain && !matches!(ty.definition, TypeDefinition::Domain(_)) {

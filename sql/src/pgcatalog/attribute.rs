@@ -137,13 +137,12 @@ fn own(names: &Names<'_>, descriptor: &Descriptor, rows: &mut Vec<Row>) {
     match descriptor {
         Descriptor::Table(t) => {
             system(names, t.oid, rows);
-            let start = rows.len();
-            rows.extend(t.columns.iter().map(|c| column(names, t.oid, c)));
-            if t.partition.is_some() {
-                for row in &mut rows[start..] {
-                    (row[IS_LOCAL], row[ANCESTORS]) = (flag(false), Datum::Int4(1));
-                }
-            }
+            rows.extend(t.columns.iter().map(|c| {
+                let mut row = column(names, t.oid, c);
+                let parents = names.catalog.parents_with_column(t, &c.name).count();
+                (row[IS_LOCAL], row[ANCESTORS]) = (flag(!c.inherited), Datum::Int4(parents as i32));
+                row
+            }));
         }
         Descriptor::View(v) => rows.extend(v.columns.iter().map(|c| column(names, v.oid, c))),
         Descriptor::Composite(t) => rows.extend(t.columns.iter().map(|c| column(names, t.oid, c))),

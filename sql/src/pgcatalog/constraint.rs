@@ -40,6 +40,13 @@ impl Constraint<'_> {
                 .and_then(|index| Some(cx.catalog.index(index.parent)?.constraint)),
         };
         let parent = parent.unwrap_or(Oid::NONE);
+        let check = self.table.checks.iter().find(|check| check.oid == self.oid);
+        let (is_local, givers) = match check {
+            Some(check) => {
+                (!check.inherited, cx.catalog.parents_with_check(self.table, &check.name).count() as i32)
+            }
+            None => (parent == Oid::NONE, i32::from(parent != Oid::NONE)),
+        };
         let action = |action: fn(&ForeignKey) -> char| letter(key.map_or(' ', action));
         let operators = match key {
             Some(key) => oids(key.columns.iter().filter_map(|n| equality(cx.catalog, self.table, *n))),
@@ -66,8 +73,8 @@ impl Constraint<'_> {
             action(|k| action_letter(k.on_update)),
             action(|k| action_letter(k.on_delete)),
             action(|k| if k.match_full { 'f' } else { 's' }),
-            flag(parent == Oid::NONE),
-            Datum::Int4(i32::from(parent != Oid::NONE)),
+            flag(is_local),
+            Datum::Int4(givers),
             flag(self.no_inherit),
             self.columns,
             key.map_or(Datum::Null, |k| smallints(k.referenced_columns.iter().copied())),
@@ -243,7 +250,7 @@ fn of_check<'a>(
         kind: 'c',
         validated: !check.not_valid,
         index: Oid::NONE,
-        no_inherit: false,
+        no_inherit: check.no_inherit,
         columns,
         expr: node_tree(Kind::Condition, &check.expr),
         deferral: Deferral::Never,

@@ -82,8 +82,18 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for table in tables(cx) {
         let column = |number: i16| (PG_CLASS, table.oid, number);
-        if let Some(partition) = &table.partition {
-            rows.push(row(column(0), (PG_CLASS, partition.of, 0), 'a'));
+        let bond = if table.partition.is_some() { 'a' } else { 'n' };
+        rows.extend(table.parents().map(|parent| row(column(0), (PG_CLASS, parent, 0), bond)));
+        if table.of_type != Oid::NONE {
+            rows.push(row(column(0), (PG_TYPE, derived::row_type(table.of_type), 0), 'n'));
+        }
+        for part in table.partitioned.iter().flat_map(|key| &key.columns) {
+            match &part.expr {
+                Some(text) => {
+                    rows.extend(functions_kept(text).map(|called| row(column(0), (PG_PROC, called, 0), 'n')))
+                }
+                None => rows.push(row(column(part.column), column(0), 'i')),
+            }
         }
         of_defaults(table.oid, &table.columns, &mut rows);
         of_keys(cx, table, &mut rows);

@@ -141,7 +141,7 @@ fn print_domain(names: &Names<'_>, expr: &Expr, style: Style) -> String {
 }
 
 /// The columns of the table that an expression reads, in order.
-pub(super) fn columns_read(expr: &Expr) -> Vec<i16> {
+pub(crate) fn columns_read(expr: &Expr) -> Vec<i16> {
     let mut columns = Vec::new();
     expr.walk(&mut |e| {
         if let ExprKind::Column(c) = &e.kind

@@ -215,11 +215,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             // The OID that the storage was made for.
             file: if t.partitioned.is_some() { 0 } else { t.storage_id & u64::from(u32::MAX) },
             has_index: catalog.indexes_of(t.oid).next().is_some(),
-            persistence: match t.persistence {
-                Persistence::Permanent => 'p',
-                Persistence::Unlogged => 'u',
-                Persistence::Temporary => 't',
-            },
+            persistence: persistence(t),
             columns: t.columns.len(),
             checks: t.checks.len(),
             kind: match (&t.materialized, &t.partitioned) {
@@ -240,7 +236,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             ..plain(t.oid, &t.name, t.schema)
         },
         Descriptor::Index(i) => Class {
-            persistence: if catalog.is_temporary(i.schema) { 't' } else { 'p' },
+            persistence: catalog.table(i.table).map_or('p', persistence),
             owner: catalog.table(i.table).map_or(Oid::BOOTSTRAP_ROLE, |t| t.owner),
             method: i.method.oid(),
             options: options(&i.options),
@@ -293,6 +289,14 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
 /// Foreign keys are triggers in PostgreSQL, on both sides; psql shows none where this is false.
 pub(super) fn has_triggers(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
     !table.triggers.is_empty() || super::key_triggers::has_any(catalog, table)
+}
+
+fn persistence(table: &TableDescriptor) -> char {
+    match table.persistence {
+        Persistence::Permanent => 'p',
+        Persistence::Unlogged => 'u',
+        Persistence::Temporary => 't',
+    }
 }
 
 fn options(options: &[(String, String)]) -> Datum {

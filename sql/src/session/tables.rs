@@ -13,6 +13,7 @@ use crate::privilege::object::denied;
 use crate::shared::Phase;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
+use rustc_hash::FxHashSet;
 use std::sync::Arc;
 use txn::{LockObject, TableMode, WaitPolicy};
 
@@ -100,28 +101,41 @@ impl Session {
         Ok(handle.try_lock_tables(&self.node, &plan.locks.tables))
     }
 
-    /// LOCK TABLE: one table after the other, each looked up by its name when its turn comes.
+    /// LOCK TABLE: one table after the other, each looked up by its name when its turn comes. The privilege on a
+    /// table is that on all below it.
     pub(super) async fn lock_tables(&mut self, lock: &LockTable) -> Result<()> {
         self.txn.require_block("LOCK TABLE")?;
         self.ensure_handle()?;
-        for name in &lock.tables {
+        for (name, only) in &lock.tables {
+            let mut locked = FxHashSet::default();
+            // While a table is waited for, its name may go to another, and it may get children.
             loop {
                 let table = self.table_to_lock(name, lock.mode)?;
-                let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
-                self.with_context(async |cx| {
-                    let wait = match lock.nowait {
-                        true => WaitPolicy::NoWait,
-                        false => WaitPolicy::Wait { timeout: cx.info.lock_timeout },
-                    };
-                    lock_relation(cx, &table.name, object, lock.mode, wait).await
-                })
-                .await?;
-                // The name may have gone to another table while this one was waited for.
-                if self.table_to_lock(name, lock.mode)?.oid == table.oid {
+                let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
+                let members = if *only { vec![&table] } else { catalog.family(table.oid) };
+                let missing: Vec<&TableDescriptor> =
+                    members.into_iter().filter(|it| locked.insert(it.oid)).collect();
+                if missing.is_empty() {
                     break;
+                }
+                for member in missing {
+                    self.lock_one(member, lock).await?;
                 }
             }
         }
+        Ok(())
+    }
+
+    async fn lock_one(&mut self, table: &TableDescriptor, lock: &LockTable) -> Result<()> {
+        let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
+        self.with_context(async |cx| {
+            let wait = match lock.nowait {
+                true => WaitPolicy::NoWait,
+                false => WaitPolicy::Wait { timeout: cx.info.lock_timeout },
+            };
+            lock_relation(cx, &table.name, object, lock.mode, wait).await
+        })
+        .await?;
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Statements that cannot run inside of a transaction block, and those that may end one.
 
 use crate::backup::{Restore, Restored};
-use crate::definition::{ObjectKind, Reindexed};
+use crate::definition::{AlterAction, Detaching, ObjectKind, Reindexed};
 use crate::{Body, Definition, SessionStatement, Statement};
 use sqlparser::ast::Statement as Ast;
 
@@ -24,6 +24,12 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
             Definition::CreateDatabase { .. } => Some("CREATE DATABASE"),
             Definition::Restore(Restore { what: Restored::Database { .. }, .. }) => Some("RESTORE DATABASE"),
             Definition::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
+            Definition::Alter { actions, .. } => match actions[..] {
+                [AlterAction::Detach { how: Detaching::Concurrently, .. }] => {
+                    Some("ALTER TABLE ... DETACH CONCURRENTLY")
+                }
+                _ => None,
+            },
             Definition::Cluster { table: None, .. } => Some("CLUSTER"),
             Definition::Drop { concurrently: true, .. } => Some("DROP INDEX CONCURRENTLY"),
             Definition::Reindex { what: Reindexed::Schema, .. } => Some("REINDEX SCHEMA"),

@@ -165,6 +165,37 @@ impl<'a> Cursor<'a> {
         Ok(items)
     }
 
+    /// `( item, … )` with at least one item.
+    pub(crate) fn list_in_parentheses<T>(
+        &mut self,
+        item: impl FnMut(&mut Cursor<'a>) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        self.expect_token(&Token::LParen)?;
+        let items = self.list(item)?;
+        self.expect_token(&Token::RParen)?;
+        Ok(items)
+    }
+
+    /// Reads one item of a list, and sees nothing behind the comma or parenthesis that ends it. `part` costs as much as
+    /// the tokens that it sees, so a long list stays linear.
+    pub(crate) fn item<T>(&mut self, read: impl FnOnce(&mut Cursor<'a>) -> Result<T>) -> Result<T> {
+        let mut depth = 0_usize;
+        let length = self.tokens[self.at..].iter().position(|t| {
+            match t.token {
+                Token::Comma | Token::RParen if depth == 0 => return true,
+                Token::LParen | Token::LBracket => depth += 1,
+                Token::RParen | Token::RBracket => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            false
+        });
+        let tokens = length.map_or(self.tokens, |length| &self.tokens[..=self.at + length]);
+        let mut within = Cursor { text: self.text, tokens, at: self.at, end: self.end };
+        let item = read(&mut within)?;
+        self.at = within.at;
+        Ok(item)
+    }
+
     /// Names with commas between them.
     pub fn names(&mut self) -> Result<Vec<String>> {
         self.list(Cursor::name)

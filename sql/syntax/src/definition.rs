@@ -3,6 +3,7 @@
 //! are still the crate's.
 //!
 //! - `create`: databases, views, tables from a query, sequences, types, domains.
+//! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`; `options`: what else functions are.
 //! - `parameters`: aggregates, collations, range types. `cast`.
@@ -16,9 +17,11 @@ mod create;
 mod function;
 mod options;
 mod parameters;
+mod partition;
 mod policy;
 pub(super) mod saga;
 mod schema;
+mod table;
 mod trigger;
 
 use super::Statement;
@@ -38,8 +41,10 @@ pub use function::{
 pub(super) use function::{routine_kind, routine_name};
 pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
+pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
 pub use policy::{CreatePolicy, CreateStatistics, PolicyTerms};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
+pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
 pub use trigger::CreateTrigger;
 
 #[derive(Clone, Debug)]
@@ -52,6 +57,7 @@ pub enum Definition {
     },
     Restore(super::backup::Restore),
     CreateView(CreateView),
+    CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
     /// A schema, and the statements that fill it in the order in which they run.
     CreateSchema {
@@ -90,6 +96,8 @@ pub enum Definition {
         kind: ObjectKind,
         name: ObjectName,
         if_exists: bool,
+        /// The tables below it are left out: ONLY of a table, no CASCADE of a type.
+        only: bool,
         actions: Vec<AlterAction>,
     },
     Drop {
@@ -421,6 +429,18 @@ pub enum AlterAction {
     },
     /// OF a composite type; `None`: NOT OF.
     OfType(Option<ObjectName>),
+    Inherit(ObjectName),
+    NoInherit(ObjectName),
+    Attach {
+        table: ObjectName,
+        bound: ForValues,
+    },
+    Detach {
+        table: ObjectName,
+        how: Detaching,
+    },
+    /// SET LOGGED; `false`: SET UNLOGGED.
+    Logged(bool),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
     /// ATTACH PARTITION of an index.

@@ -85,7 +85,7 @@ impl Statement {
 pub enum Body {
     /// SELECT, VALUES, TABLE, INSERT, UPDATE, DELETE, MERGE (with WITH), CALL: goes to the binder.
     Bindable(Box<sqlparser::ast::Statement>),
-    /// What changes the catalog, as the crate reads it: CREATE TABLE, CREATE INDEX, TRUNCATE, …
+    /// What changes the catalog, as the crate reads it: CREATE INDEX, TRUNCATE, …
     Ddl(Box<sqlparser::ast::Statement>),
     /// What changes the catalog, as we read it.
     Definition(Box<Definition>),
@@ -229,7 +229,8 @@ pub enum AlterSystem {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockTable {
-    pub tables: Vec<Vec<String>>,
+    /// Each with whether ONLY stands before it.
+    pub tables: Vec<(Vec<String>, bool)>,
     pub mode: txn::TableMode,
     pub nowait: bool,
 }

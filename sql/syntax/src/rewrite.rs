@@ -13,8 +13,6 @@
 //! | `(row).*` | `(row).⟨all fields⟩` |
 //! | `a.* is null` | `(a.*) is null` |
 //! | `table t` as a query | `select * from t` |
-//! | `create table t (like s including all)` | `create table t (⟨like including all⟩ "s")` |
-//! | `create table t of ty (a with options not null)` | `create table t (⟨of⟩ "ty", a ⟨options⟩ not null)` |
 //! | `select` without a list | `select ⟨no columns⟩` |
 //! | `group by distinct a` | `group by ⟨distinct sets⟩, a` |
 //! | `trim(both a, b)` | `btrim(a, b)` |
@@ -45,12 +43,6 @@ pub const SYSTEM_VALUE: &str = "system value";
 pub const USER_VALUE: &str = "user value";
 /// `(row).*` as the name of a field.
 pub const ALL_FIELDS: &str = "all fields";
-/// What the mark of `LIKE table` in CREATE TABLE begins with.
-const LIKE: &str = "like";
-/// `OF type` in CREATE TABLE, as the name of its first column.
-const OF: &str = "of";
-/// WITH OPTIONS, as the type of a column.
-const OPTIONS: &str = "options";
 /// What the mark of `USING (…) AS name` begins with.
 const JOIN_ALIAS: &str = "as ";
 /// The only item of an empty select list.
@@ -92,16 +84,6 @@ pub fn join_alias(column: &Ident) -> Option<&str> {
 /// The cursor of `WHERE CURRENT OF cursor`, when the condition is its mark.
 pub fn cursor_of(condition: &Ident) -> Option<&str> {
     mark_of(condition)?.strip_prefix(CURRENT_OF)
-}
-
-/// The options of `LIKE table`, when a column of CREATE TABLE is its mark.
-pub fn like_options(column: &Ident) -> Option<&str> {
-    mark_of(column)?.strip_prefix(LIKE)
-}
-
-/// Whether the type of a column of CREATE TABLE is that of the whole table.
-pub fn is_table_type(column: &Ident) -> bool {
-    mark_of(column) == Some(OF)
 }
 
 /// A prefix operator as what its operand is prefixed with.
@@ -189,21 +171,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                     method.keyword = Keyword::BERNOULLI;
                 }
             }
-            // What is new has no rows to look at.
-            ("not", "valid", _) if open.len() == 1 && creates_table(&tokens) => {
-                tokens.drain(i..i + 2);
-                continue;
-            }
             ("fetch", "first" | "next", _) if is_query => move_count(&mut tokens, i),
-            ("like", _, _) if open.len() == 1 && begins_column(&tokens, i) => name_like(&mut tokens, i),
-            ("of", _, _) if open.is_empty() && i > 0 && begins_type(&tokens, i) => {
-                name_type(&mut tokens, i);
-                continue;
-            }
-            ("with", "options", _) if open.len() == 1 && creates_table(&tokens) => {
-                let options = mark(OPTIONS, tokens[i].span);
-                tokens.splice(i..i + 2, [options]);
-            }
             ("using", _, _) if is_paren(&tokens, i + 1) => name_join(&mut tokens, i + 1),
             ("table", _, _) if is_query && begins_query(&tokens, i) => {
                 let span = tokens[i].span;
@@ -365,10 +333,6 @@ fn begins_query(tokens: &[TokenWithSpan], at: usize) -> bool {
         || word_at(tokens, 0) == "insert" && matches!(tokens[before].token, Token::Word(_)) && at > 2
 }
 
-fn creates_table(tokens: &[TokenWithSpan]) -> bool {
-    word_at(tokens, 0) == "create" && (1..4).any(|word| word_at(tokens, word) == "table")
-}
-
 /// The crate takes a plain number in FETCH only: another count goes before it, as that of LIMIT.
 fn move_count(tokens: &mut Vec<TokenWithSpan>, fetch: usize) {
     let start = fetch + 2;
@@ -404,58 +368,6 @@ fn counted() -> Token {
 /// Whether the count of a FETCH is that of the LIMIT before it.
 pub fn is_counted(quantity: &Expr) -> bool {
     matches!(quantity, Expr::Value(ValueWithSpan { value: Value::Placeholder(name), .. }) if name == COUNTED)
-}
-
-/// Whether a column of CREATE TABLE begins at this place.
-fn begins_column(tokens: &[TokenWithSpan], at: usize) -> bool {
-    creates_table(tokens) && matches!(tokens[at - 1].token, Token::LParen | Token::Comma)
-}
-
-/// Whether `OF type` stands behind the name of a new table.
-fn begins_type(tokens: &[TokenWithSpan], at: usize) -> bool {
-    let is_name = |at: usize| matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_)));
-    let before = word_at(tokens, at - 1);
-    creates_table(tokens)
-        && is_name(at - 1)
-        && is_name(at + 1)
-        && !matches!(before, "table" | "exists" | "partition")
-}
-
-/// `OF type [(…)]` as the first column in parentheses.
-fn name_type(tokens: &mut Vec<TokenWithSpan>, at: usize) {
-    let end = quote_name(tokens, at + 1);
-    let span = tokens[at].span;
-    let token = |token| TokenWithSpan::new(token, span);
-    match is_paren(tokens, end) {
-        true => tokens[end].token = Token::Comma,
-        false => tokens.insert(end, token(Token::RParen)),
-    }
-    tokens.splice(at..at + 1, [token(Token::LParen), mark(OF, span)]);
-}
-
-/// Makes a name with its schema one that is no key word; where it ends.
-fn quote_name(tokens: &mut [TokenWithSpan], at: usize) -> usize {
-    let mut end = at;
-    while let Some(Token::Word(name)) = tokens.get_mut(end).map(|t| &mut t.token) {
-        (name.quote_style, name.keyword) = (Some('"'), Keyword::NoKeyword);
-        end += 1;
-        if tokens.get(end).map(|t| &t.token) != Some(&Token::Period) {
-            break;
-        }
-        end += 1;
-    }
-    end
-}
-
-/// `LIKE name [INCLUDING … | EXCLUDING …]` as a column with that name for its type.
-fn name_like(tokens: &mut Vec<TokenWithSpan>, at: usize) {
-    let end = quote_name(tokens, at + 1);
-    let mut options = LIKE.to_owned();
-    while matches!(word_at(tokens, end), "including" | "excluding") && end + 1 < tokens.len() {
-        options += &format!(" {} {}", word_at(tokens, end), word_at(tokens, end + 1));
-        tokens.drain(end..end + 2);
-    }
-    tokens[at] = mark(&options, tokens[at].span);
 }
 
 /// Puts the alias of `USING (…) AS name` behind the columns.

@@ -522,10 +522,10 @@ fn lock_table(c: &mut Cursor<'_>) -> Result<LockTable> {
     c.expect(&["lock"])?;
     c.take(&["table"]);
     let tables = c.list(|c| {
-        c.take(&["only"]);
+        let only = c.take(&["only"]);
         let table = c.qualified()?;
         c.take_token(&Token::Mul);
-        Ok(table)
+        Ok((table, only))
     })?;
     let mode = if c.take(&["in"]) { lock_mode(c)? } else { TableMode::AccessExclusive };
     Ok(LockTable { tables, mode, nowait: c.take(&["nowait"]) })

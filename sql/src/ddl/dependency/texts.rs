@@ -146,6 +146,9 @@ pub(super) fn of_texts(
                         add(Object::Column(table.oid, column.number), Bond::Use);
                     }
                 }
+                if table.partitioned.iter().flat_map(|key| &key.columns).any(|part| calls(&part.expr)) {
+                    add(Object::Whole(table.oid), Bond::Use);
+                }
                 let checks = table.checks.iter().filter(|check| test(&check.expr, Some(table)));
                 checks.for_each(|check| add(Object::Constraint(table.oid, check.oid), Bond::Use));
             }

@@ -2,7 +2,7 @@
 
 use super::{
     AlterAction, ColumnHint, Definition, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
-    options, policy, sequence_options,
+    options, partition, policy, sequence_options, table,
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
@@ -29,10 +29,24 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     }
     let Some(kind) = kind(c) else { return function::alter(c) };
     let if_exists = c.take(&["if", "exists"]);
-    c.take(&["only"]);
+    let mut only = c.take(&["only"]);
+    let is_enclosed = only && c.take_token(&Token::LParen);
     let name = c.object_name()?;
-    c.take_token(&Token::Mul);
+    if is_enclosed {
+        c.expect_token(&Token::RParen)?;
+    } else if !only {
+        c.take_token(&Token::Mul);
+    }
+    if kind == ObjectKind::Table
+        && let Some(action) = partition::action(c)?
+    {
+        return Ok(Some(Definition::Alter { kind, name, if_exists, only, actions: vec![action] }));
+    }
     let actions = match shared(c)? {
+        Some(action @ AlterAction::RenameColumn { .. }) if kind == ObjectKind::Type => {
+            only = !c.cascade();
+            vec![action]
+        }
         Some(action) => vec![action],
         None => match kind {
             ObjectKind::Index if c.take(&["attach", "partition"]) => {
@@ -43,7 +57,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             }
             ObjectKind::Sequence => vec![AlterAction::Sequence(sequence_options(c)?)],
             ObjectKind::Type if c.take(&["add", "value"]) => vec![add_value(c)?],
-            ObjectKind::Type => c.list(attribute_action)?,
+            ObjectKind::Type => c.list(|c| {
+                let action = attribute_action(c)?;
+                only |= !c.cascade();
+                Ok(action)
+            })?,
             ObjectKind::Domain => vec![domain_action(c)?],
             ObjectKind::Database => return Err(SqlError::not_built("this form of ALTER DATABASE")),
             ObjectKind::Extension if c.take(&["update"]) => {
@@ -62,7 +80,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             }
         },
     };
-    Ok(Some(Definition::Alter { kind, name, if_exists, actions }))
+    Ok(Some(Definition::Alter { kind, name, if_exists, only, actions }))
 }
 
 /// An extension's version: a word or a string.
@@ -113,7 +131,6 @@ fn rename(c: &mut Cursor<'_>) -> Result<AlterAction> {
     let name = c.ident()?;
     c.expect(&["to"])?;
     let to = c.ident()?;
-    c.cascade();
     Ok(AlterAction::RenameColumn { name, to })
 }
 
@@ -142,6 +159,15 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
             Ok(AlterAction::ClusterOn(Some(c.ident()?)))
         }
         Some("set") if c.take(&["set", "without", "cluster"]) => Ok(AlterAction::ClusterOn(None)),
+        Some("set") if c.take(&["set", "without", "oids"]) => Ok(AlterAction::SetOptions(vec![])),
+        Some("set") if c.take(&["set", "with"]) => {
+            c.at -= 1;
+            Err(c.error())
+        }
+        Some("set") if c.take(&["set", "logged"]) => Ok(AlterAction::Logged(true)),
+        Some("set") if c.take(&["set", "unlogged"]) => Ok(AlterAction::Logged(false)),
+        Some("inherit") if c.take(&["inherit"]) => Ok(AlterAction::Inherit(c.object_name()?)),
+        Some("no") if c.take(&["no", "inherit"]) => Ok(AlterAction::NoInherit(c.object_name()?)),
         Some("set") if c.word_at(1) == Some("tablespace") => {
             c.at += 2;
             check_tablespace(&c.name()?)?;
@@ -221,10 +247,7 @@ fn triggers(c: &mut Cursor<'_>) -> Result<Option<AlterAction>> {
 
 /// 0A000 for an action that PostgreSQL has; a syntax error for one that it has not.
 fn unbuilt(c: &Cursor<'_>) -> SqlError {
-    const KNOWN: [&str; 12] = [
-        "set", "enable", "disable", "force", "no", "inherit", "of", "not", "replica", "attach", "detach",
-        "depends",
-    ];
+    const KNOWN: [&str; 8] = ["set", "enable", "disable", "force", "no", "not", "replica", "depends"];
     match c.word() {
         Some(word) if KNOWN.contains(&word) => {
             let words: Vec<String> = (0..3).map_while(|n| c.word_at(n)).map(str::to_uppercase).collect();
@@ -236,19 +259,9 @@ fn unbuilt(c: &Cursor<'_>) -> SqlError {
 
 fn add(c: &mut Cursor<'_>) -> Result<AlterAction> {
     c.expect(&["add"])?;
-    let is_constraint = match c.word() {
-        Some("constraint" | "unique" | "check" | "foreign" | "primary") => true,
-        Some("exclude") => {
-            matches!(c.tokens.get(c.at + 1).map(|t| &t.token), Some(Token::LParen))
-                || c.word_at(1) == Some("using")
-        }
-        _ => false,
-    };
-    if is_constraint {
-        let constraint = c.part(|p| p.parse_optional_table_constraint())?;
-        let constraint = Box::new(constraint.ok_or_else(|| c.error())?);
-        let not_valid = c.take(&["not", "valid"]);
-        return Ok(AlterAction::AddConstraint { constraint, not_valid });
+    if table::begins_constraint(c) {
+        let (constraint, not_valid) = table::constraint(c)?;
+        return Ok(AlterAction::AddConstraint { constraint: Box::new(constraint), not_valid });
     }
     c.take(&["column"]);
     let if_not_exists = c.take(&["if", "not", "exists"]);
@@ -392,9 +405,9 @@ fn set_identity(c: &mut Cursor<'_>, column: Ident) -> Result<AlterAction> {
     }
 }
 
-/// An action on an attribute of a composite type. CASCADE would change typed tables, too.
+/// An action on an attribute of a composite type.
 fn attribute_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
-    let action = if c.take(&["add", "attribute"]) {
+    Ok(if c.take(&["add", "attribute"]) {
         AlterAction::AddColumn { if_not_exists: false, column: Box::new(attribute(c)?) }
     } else if c.take(&["drop", "attribute"]) {
         let if_exists = c.take(&["if", "exists"]);
@@ -406,9 +419,7 @@ fn attribute_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
             c.expect(&["type"])?;
         }
         set_type(c, column)?
-    };
-    c.cascade();
-    Ok(action)
+    })
 }
 
 /// What follows ADD VALUE.

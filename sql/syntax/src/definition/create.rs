@@ -2,7 +2,7 @@
 
 use super::{
     CreateDomain, CreateExtension, CreateTableAs, CreateView, Definition, alter, attribute, cast, function,
-    option_value, options, parameters, policy, saga, sequence_options,
+    option_value, options, parameters, policy, saga, sequence_options, table,
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
@@ -48,6 +48,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     } else if c.word() == Some("table") && is_from_query(c) {
         c.at += 1;
         Some(Definition::CreateTableAs(CreateTableAs { temporary, unlogged, ..table_as(c)? }))
+    } else if c.take(&["table"]) {
+        Some(table::table(c, temporary, unlogged)?)
     } else if c.take(&["sequence"]) {
         let if_not_exists = c.take(&["if", "not", "exists"]);
         let name = c.object_name()?;
@@ -227,7 +229,7 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
     })
 }
 
-fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
+pub(super) fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
     if !c.take(&["on", "commit"]) {
         return Ok(OnCommit::PreserveRows);
     }

@@ -1,0 +1,272 @@
+//! CHECK constraints. Unless it is NO INHERIT, each table below has a check of the same name and meaning.
+
+use super::binding::{Place, bind_text, check_place, with_binder};
+use super::constraint::{has_constraint, refuse_taken};
+use super::dependency::Object;
+use super::family::{self, Gift, not_only, refused};
+use super::index::current;
+use super::names::{fold, made_up};
+use super::stored::{StoredText, for_heirs, kept_text, spelling};
+use super::{change, drop as dropping, rewrite};
+use crate::bind::{Kept, bind_condition};
+use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
+use crate::exec::access::ExecContext;
+use crate::expr::compile;
+use crate::pgcatalog::expression::columns_read;
+use crate::table::check_violated;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::{CheckConstraint as AstCheck, TableConstraint};
+use txn::TableMode;
+
+/// How a check comes to a table.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coming {
+    WithTable,
+    Added,
+    FromParent,
+}
+
+pub(super) fn named<'t>(table: &'t TableDescriptor, name: &str) -> Option<&'t CheckConstraint> {
+    table.checks.iter().find(|check| check.name == name)
+}
+
+/// The checks among the constraints of a new table.
+pub(super) async fn add_first(cx: &mut ExecContext<'_>, oid: Oid, all: &[TableConstraint]) -> Result<()> {
+    let mut names = vec![];
+    for constraint in all {
+        let TableConstraint::Check(given) = constraint else { continue };
+        let table = current(cx, oid)?;
+        let check = read(cx, &table, given, false)?;
+        if names.contains(&check.name) {
+            let message = format!("check constraint \"{}\" already exists", check.name);
+            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+        }
+        names.push(check.name.clone());
+        put(cx, table, &check, Coming::WithTable).await?;
+    }
+    Ok(())
+}
+
+/// Adds a check to a table that may hold rows, and to those below it.
+pub(super) async fn add(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    given: &AstCheck,
+    not_valid: bool,
+    only: bool,
+) -> Result<()> {
+    let table = current(cx, oid)?;
+    change::exclude_users(cx, &table).await?;
+    let mut check = read(cx, &table, given, not_valid)?;
+    let reaches_others = !check.no_inherit && family::has_children(cx, oid);
+    if reaches_others && only && named(&table, &check.name).is_none() {
+        return Err(refused("constraint must be added to child tables too"));
+    }
+    if reaches_others {
+        check.expr = for_heirs(cx, &table, &check.expr)?;
+    }
+    if !put(cx, table, &check, Coming::Added).await? || !reaches_others {
+        return Ok(());
+    }
+    let mut open: Vec<Oid> = family::children(cx, oid).into_iter().rev().collect();
+    while let Some(child) = open.pop() {
+        let table = family::take(cx, child).await?;
+        if put(cx, table, &check, Coming::FromParent).await? {
+            open.extend(family::children(cx, child).into_iter().rev());
+        }
+    }
+    Ok(())
+}
+
+/// A check as it is to be kept, without its OID.
+fn read(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    given: &AstCheck,
+    not_valid: bool,
+) -> Result<CheckConstraint> {
+    if given.enforced.is_some() {
+        return Err(SqlError::not_built("ENFORCED and NOT ENFORCED"));
+    }
+    if given.no_inherit && table.partitioned.is_some() {
+        return Err(refused(format!(
+            "cannot add NO INHERIT constraint to partitioned table \"{}\"",
+            table.name
+        )));
+    }
+    let text = kept_text(cx, given.expr.to_string(), Some(table));
+    let used = columns_read(&check_place(cx, Place::Check, &text, Some(table))?);
+    with_binder(cx, |bind_cx| bind_condition(bind_cx, &text, table, Kept::Check))?;
+    let catalog = cx.txn.catalog().snapshot();
+    let name = given.name.as_ref().map(fold).unwrap_or_else(|| {
+        let column = match used[..] {
+            [only] => table.column(only).map(|c| c.name.as_str()),
+            _ => None,
+        };
+        let taken = |name: &str| has_constraint(cx, table, name);
+        made_up(catalog, table.schema, &table.name, column.as_slice(), "check", taken)
+    });
+    let expr = StoredText::new(&text).unqualified(catalog, table);
+    Ok(CheckConstraint { name, expr, not_valid, no_inherit: given.no_inherit, ..Default::default() })
+}
+
+/// Gives one table a check; `false`: it had that one already.
+async fn put(
+    cx: &mut ExecContext<'_>,
+    mut table: TableDescriptor,
+    check: &CheckConstraint,
+    coming: Coming,
+) -> Result<bool> {
+    let is_partition = table.partition.is_some();
+    let same = table.checks.iter().position(|known| {
+        let may_merge = coming != Coming::Added || (known.inherited && !is_partition);
+        known.name == check.name
+            && may_merge
+            && spelling(cx, &table, &known.expr) == spelling(cx, &table, &check.expr)
+    });
+    if let Some(at) = same {
+        refuse_conflict(&table, &table.checks[at], check)?;
+        let message = format!("merging constraint \"{}\" with inherited definition", check.name);
+        cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+        let known = &mut table.checks[at];
+        known.inherited = is_partition || (known.inherited && coming == Coming::FromParent);
+    } else {
+        refuse_taken(cx, &table, &check.name)?;
+        let inherited = coming == Coming::FromParent;
+        let new = CheckConstraint { oid: cx.node.next_oid().await?, inherited, ..check.clone() };
+        if !new.not_valid {
+            check_rows(cx, &table, &new).await?;
+        }
+        table.checks.push(new);
+        table.checks.sort_by(|a, b| a.name.cmp(&b.name));
+    }
+    change::replace(cx, Descriptor::Table(table)).await?;
+    Ok(same.is_none())
+}
+
+/// 42P17 for two checks of one name and meaning that cannot be one.
+fn refuse_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &CheckConstraint) -> Result<()> {
+    let kind = match () {
+        () if known.no_inherit => "non-inherited",
+        () if new.no_inherit => "inherited",
+        () if known.not_valid && !new.not_valid => "NOT VALID",
+        () => return Ok(()),
+    };
+    let message = format!(
+        "constraint \"{}\" conflicts with {kind} constraint on relation \"{}\"",
+        new.name, table.name
+    );
+    Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message))
+}
+
+/// 23514 when a row of the table itself does not pass the check.
+pub(super) async fn check_rows(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    check: &CheckConstraint,
+) -> Result<()> {
+    let expr = bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
+    let width = table.columns.len();
+    let compiled = compile(&expr, &|c| {
+        usize::try_from(c.column).ok().and_then(|n| n.checked_sub(1)).filter(|slot| *slot < width)
+    })?;
+    let violated = check_violated(cx.txn.catalog().snapshot(), table, check);
+    rewrite::check_rows(cx, table.oid, &compiled, || violated.clone()).await
+}
+
+/// The tables that have a check because this one has it, itself first; `alone`: the error if ONLY leaves some out.
+fn holders(
+    cx: &ExecContext<'_>,
+    table: Oid,
+    check: &CheckConstraint,
+    alone: Option<String>,
+) -> Result<Vec<Oid>> {
+    let members = family::members(cx, table, check.no_inherit);
+    match alone {
+        Some(message) if members.len() > 1 => Err(refused(message)),
+        _ => Ok(members),
+    }
+}
+
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID check are looked at. Writers have kept it since, and
+/// go on meanwhile.
+pub(super) async fn validate(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    check: &CheckConstraint,
+    only: bool,
+) -> Result<()> {
+    if !check.not_valid {
+        return Ok(());
+    }
+    let alone = only.then(|| "constraint must be validated on child tables too".to_owned());
+    let mut validated = vec![];
+    for member in holders(cx, oid, check, alone)? {
+        let mut table = current(cx, member)?;
+        change::exclude_definitions(cx, &table).await?;
+        let Some(own) = named(&table, &check.name).filter(|own| own.not_valid).cloned() else { continue };
+        check_rows(cx, &table, &own).await?;
+        table
+            .checks
+            .iter_mut()
+            .filter(|known| known.oid == own.oid)
+            .for_each(|known| known.not_valid = false);
+        validated.push(table);
+    }
+    for table in validated {
+        change::exclude_gently(cx, &table, TableMode::Share).await?;
+        change::replace(cx, Descriptor::Table(table)).await?;
+    }
+    Ok(())
+}
+
+/// RENAME CONSTRAINT.
+pub(super) async fn rename(
+    cx: &mut ExecContext<'_>,
+    oid: Oid,
+    check: &CheckConstraint,
+    new: &str,
+    only: bool,
+) -> Result<()> {
+    let old = &check.name;
+    let alone = only.then(|| format!("inherited constraint \"{old}\" must be renamed in child tables too"));
+    let members = holders(cx, oid, check, alone)?;
+    if Gift::Check(old).first_from_outside(cx, &members).is_some() {
+        return Err(refused(format!("cannot rename inherited constraint \"{old}\"")));
+    }
+    for member in members.into_iter().rev() {
+        let mut table = family::take(cx, member).await?;
+        refuse_taken(cx, &table, new)?;
+        table.checks.iter_mut().filter(|own| own.name == *old).for_each(|own| new.clone_into(&mut own.name));
+        table.checks.sort_by(|a, b| a.name.cmp(&b.name));
+        change::replace(cx, Descriptor::Table(table)).await?;
+    }
+    Ok(())
+}
+
+/// DROP CONSTRAINT.
+pub(super) async fn drop(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    check: &CheckConstraint,
+    only: bool,
+) -> Result<()> {
+    let (name, gift) = (&check.name, Gift::Check(&check.name));
+    if !gift.givers(cx, table).is_empty() {
+        return Err(refused(format!(
+            "cannot drop inherited constraint \"{name}\" of relation \"{}\"",
+            table.name
+        )));
+    }
+    if only && table.partitioned.is_some() && family::has_children(cx, table.oid) {
+        return Err(not_only(
+            "cannot remove constraint from only the partitioned table when partitions exist",
+        ));
+    }
+    let losers = if check.no_inherit { vec![table.oid] } else { gift.withdraw(cx, table.oid, only).await? };
+    let catalog = cx.txn.catalog().snapshot();
+    let object = |loser: Oid| Some(Object::Constraint(loser, named(catalog.table(loser)?, name)?.oid));
+    let objects: Vec<Object> = losers.into_iter().filter_map(object).collect();
+    dropping::with_dependents(&objects, false, cx).await
+}

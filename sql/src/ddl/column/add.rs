@@ -1,0 +1,152 @@
+//! ADD COLUMN. Existing rows show the default's value of now, stored once beside the column, as long as it is the same for
+//! every row; else every row is written again.
+
+use super::definition::{Definition, handed_down, push, settle_generated};
+use super::neutral_text;
+use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
+use crate::ddl::binding::bind_default;
+use crate::ddl::family::{self, refused, unfit};
+use crate::ddl::names::fold;
+use crate::ddl::table::set_layout;
+use crate::ddl::{change, composite, constraint, inherit, rewrite};
+use crate::exec::access::ExecContext;
+use crate::expr::{EvalContext, compile};
+use crate::ir::{Expr, ExprKind};
+use crate::plan::{self, PlanContext};
+use crate::registry::{Registry, Volatility};
+use crate::table::contains_nulls;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::ColumnDef;
+
+pub(in crate::ddl) async fn add(
+    cx: &mut ExecContext<'_>,
+    table: TableDescriptor,
+    if_not_exists: bool,
+    column: &ColumnDef,
+    only: bool,
+) -> Result<()> {
+    if table.partition.is_some() {
+        return Err(unfit("cannot add column to a partition"));
+    }
+    let name = fold(&column.name);
+    if table.column_named(&name).is_some() {
+        let message = format!("column \"{name}\" of relation \"{}\" already exists", table.name);
+        if if_not_exists {
+            cx.notice(SqlError::new(SqlState::DUPLICATE_COLUMN, format!("{message}, skipping")));
+            return Ok(());
+        }
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+    }
+    let (oid, at) = (table.oid, table.columns.len());
+    let mut definition = Definition::of(table);
+    definition.add_column(column, cx).await?;
+    let Definition { mut table, constraints, sequences, .. } = definition;
+    settle_generated(&mut table, at, cx)?;
+    match family::has_children(cx, oid) {
+        true if only => return Err(refused("column must be added to child tables too")),
+        true if table.columns[at].identity.is_some() => {
+            return Err(refused("cannot recursively add identity column to table that has child tables"));
+        }
+        _ => {}
+    }
+    let handed = handed_down(cx, &table, &table.columns[at])?;
+    fill(cx, table, sequences).await?;
+    hand_down(cx, oid, &handed).await?;
+    constraint::add_all(cx, oid, &constraints).await
+}
+
+/// Gives the tables below one its new column, unless they have one of that name.
+async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Result<()> {
+    let mut open: Vec<Oid> = family::children(cx, parent).into_iter().rev().collect();
+    while let Some(child) = open.pop() {
+        let mut table = family::take(cx, child).await?;
+        if let Some(own) = table.column_named(&column.name) {
+            inherit::require_same_type(cx, &table, own, column.ty)?;
+            let message =
+                format!("merging definition of column \"{}\" for child \"{}\"", own.name, table.name);
+            cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+            continue;
+        }
+        let own_row = crate::oid::derived::row_type(child);
+        composite::refuse_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
+        push(&mut table, column.clone())?;
+        fill(cx, table, vec![]).await?;
+        open.extend(family::children(cx, child).into_iter().rev());
+    }
+    Ok(())
+}
+
+/// Writes a table whose last column is new, and gives its rows their values in it.
+async fn fill(
+    cx: &mut ExecContext<'_>,
+    mut table: TableDescriptor,
+    sequences: Vec<SequenceDescriptor>,
+) -> Result<()> {
+    let (oid, at) = (table.oid, table.columns.len() - 1);
+    let old = rewrite::codec(cx, oid)?;
+    let added = table.columns[at].clone();
+    let is_empty = rewrite::is_empty(cx, &old).await?;
+    let missing = match is_empty {
+        true => Missing::Same(None),
+        false => missing(cx, &added, !sequences.is_empty())?,
+    };
+    if !matches!(missing, Missing::Same(None)) {
+        composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
+    }
+    set_layout(&mut table);
+    match &missing {
+        Missing::Same(None) if !is_empty && added.not_null => {
+            return Err(contains_nulls(&table, at));
+        }
+        Missing::Same(value) => table.columns[at].missing.clone_from(value),
+        Missing::Own => {}
+    }
+    change::replace(cx, Descriptor::Table(table.clone())).await?;
+    for new in sequences {
+        change::create(cx, Descriptor::Sequence(new)).await?;
+    }
+    if let Missing::Own = missing {
+        let plans = PlanContext { catalog: cx.txn.catalog().shared().clone(), info: cx.info.clone() };
+        let source = plan::source_of_column(&plans, oid, at)?;
+        rewrite::rewrite_rows(cx, &old, table, &[(at, source.into())]).await?;
+    }
+    Ok(())
+}
+
+/// What rows that are older than a column show in it.
+enum Missing {
+    /// The same in every row; `None`: null.
+    Same(Option<String>),
+    /// A value of its own in each.
+    Own,
+}
+
+fn missing(cx: &ExecContext<'_>, column: &Column, has_sequence: bool) -> Result<Missing> {
+    if has_sequence || column.generated.is_some() {
+        return Ok(Missing::Own);
+    }
+    let is_domain = cx.txn.catalog().snapshot().domain(column.ty.oid).is_some();
+    let text = match &column.default {
+        Some(text) => text.as_str(),
+        // A domain has a default and conditions of its own.
+        None if is_domain => return Ok(Missing::Own),
+        None => return Ok(Missing::Same(None)),
+    };
+    let expr = bind_default(cx, text, column.ty)?;
+    if is_volatile(&expr) {
+        return Ok(Missing::Own);
+    }
+    let value = compile(&expr, &|_| None)?.eval(&EvalContext { call: cx.call(), params: &[] }, &[])?;
+    neutral_text(cx, column.ty, &value).map(Missing::Same)
+}
+
+fn is_volatile(expr: &Expr) -> bool {
+    let mut volatile = false;
+    expr.walk(&mut |e| {
+        if let ExprKind::Call { function, .. } = &e.kind {
+            let row = Registry::get().proc(*function);
+            volatile |= row.is_none_or(|p| p.volatility == Volatility::Volatile);
+        }
+    });
+    volatile
+}
