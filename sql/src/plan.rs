@@ -58,8 +58,9 @@ pub(crate) use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
 };
 pub use modify::{
-    ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeStep,
-    MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, TargetQuery, TargetRows, TriggerPlan,
+    ColumnSource, ConflictPlan, ConflictUpdate, FamilyPlan, First, ForeignKeyPlan, InsertRows, Member,
+    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, TargetQuery, TargetRows,
+    TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub(crate) use nested::NestedSource;
@@ -160,6 +161,11 @@ impl Plan {
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => true,
                 ModifyAction::Update { rows: TargetRows::Table(read), .. }
                 | ModifyAction::Delete { rows: TargetRows::Table(read) } => found(read),
+                // The primary key of a partitioned table tells the partition.
+                ModifyAction::Update { rows: TargetRows::Members(read), .. }
+                | ModifyAction::Delete { rows: TargetRows::Members(read) } => {
+                    read.is_of_partitions() && matches!(read.access, Access::Key(_))
+                }
                 _ => false,
             },
             _ => false,
@@ -199,7 +205,9 @@ impl Plan {
                 }
                 _ => true,
             };
-            modify.referenced_by.is_empty() && modify.triggers.is_empty() && inserts_few
+            let roster = modify.family.as_ref().map(|family| &family.roster);
+            let spreads = roster.is_some_and(|roster| roster.takes_rows_singly || roster.is_referenced);
+            modify.referenced_by.is_empty() && modify.triggers.is_empty() && inserts_few && !spreads
         };
         self.effort == Effort::Little
             && self.finds_its_rows()

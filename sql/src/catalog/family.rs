@@ -92,6 +92,12 @@ impl ColumnMap {
         }
     }
 
+    /// The positions above of those of some columns below that the table above has.
+    pub fn above(&self, below: &[usize]) -> Vec<usize> {
+        let is_one = |above: &usize| self.below[*above].is_some_and(|at| below.contains(&at));
+        (0..self.below.len()).filter(is_one).collect()
+    }
+
     /// A row above as one below. Columns that only the table below has are null.
     pub fn down(&self, row: Vec<Datum>) -> Vec<Datum> {
         if self.same {

@@ -7,8 +7,9 @@ use super::context::at_line;
 use super::plan::CopyPlan;
 use super::stored::{Stored, stored_columns};
 use crate::exec::access::{ExecContext, RowChange};
+use crate::exec::write::constraint::{self, Written};
 use crate::exec::write::source::column_value;
-use crate::exec::write::{BulkRows, CopiedRows, Taken, constraint};
+use crate::exec::write::{BulkRows, CopiedRows, Router, Taken};
 use crate::expr::{CallContext, DomainRules, EvalContext};
 use crate::plan::{ColumnSource, ModifyAction, ModifyPlan, PlanKind};
 use crate::table::RowEncoder;
@@ -33,6 +34,7 @@ pub(super) struct BulkInsert {
     rows: Option<BulkRows>,
     /// Instead, where triggers want to hear of each row.
     heard: CopiedRows,
+    router: Router,
     written: PostgresBatches,
 }
 
@@ -79,6 +81,7 @@ impl BulkInsert {
             stored,
             rows: None,
             heard: CopiedRows::default(),
+            router: Router::default(),
             written: PostgresBatches::default(),
             plan,
         })
@@ -114,14 +117,19 @@ impl BulkInsert {
         {
             return Ok(false);
         }
-        if !modify.triggers.is_empty() {
+        if modify.takes_rows_singly() {
             let values = self.values.clone();
             return self.heard.add(&self.plan.plan, modify, eval, values, cx).await;
+        }
+        if modify.family.is_some() {
+            self.add_to_partition(cx, eval, line).await?;
+            self.written.add(line, bytes);
+            return Ok(true);
         }
         if read == Read::Lacking {
             return Err(SqlError::new(SqlState::NOT_NULL_VIOLATION, "a stored column is null"));
         }
-        constraint::complete_row(modify, eval, &mut self.values)?;
+        constraint::complete_new_row(modify.into(), eval, &mut self.values)?;
         let row_id = if modify.codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
         match read {
             Read::Values => row.set_all(&self.values),
@@ -129,38 +137,67 @@ impl BulkInsert {
                 self.by_value.iter().for_each(|column| row.set(*column, &self.values[*column]))
             }
         }
-        let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db, modify));
-        rows.gather(modify, eval, &self.values, row, row_id, line)?;
+        let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
+        rows.turn_to(&cx.node.db, modify);
+        rows.gather(eval, &self.values, row, row_id, line)?;
         cx.txn.tally.add(&modify.codec, cx.info, RowChange::Insert);
         self.written.add(line, bytes);
         Ok(true)
     }
 
+    /// Checks and gathers the row in work as one of the partition that takes it.
+    async fn add_to_partition(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        eval: &EvalContext<'_>,
+        line: u64,
+    ) -> Result<()> {
+        let (statement, mut eval) = (modify_of(&self.plan)?, *eval);
+        let member = self.router.route(statement, &mut eval, &self.values, cx).await?;
+        let (modify, mut reordered) = (&member.plan, None);
+        if !modify.triggers.is_empty() {
+            // It has got them since the first row.
+            return Err(SqlError::schema_changed().past_replanning());
+        }
+        let values = match member.columns.is_same() {
+            true => &mut self.values,
+            false => reordered.insert(member.columns.down(self.values.clone())),
+        };
+        constraint::complete_new_row(Written { statement, member: Some(member) }, &eval, values)?;
+        let row_id = if modify.codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
+        let mut row = modify.codec.encoder()?;
+        row.set_all(values);
+        let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
+        rows.turn_to(&cx.node.db, modify);
+        cx.txn.tally.add(&modify.codec, cx.info, RowChange::Insert);
+        rows.gather(&eval, values, &mut row, row_id, line)
+    }
+
     /// Writes what has been gathered, if it is enough.
     pub(super) async fn write_if_full(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         let Some(rows) = &mut self.rows else { return Ok(()) };
-        let taken = rows.write_if_full(modify_of(&self.plan)?, &self.plan.plan.catalog, cx).await?;
+        let taken = rows.write_if_full(self.router.catalog(&self.plan.plan), cx).await?;
         taken.map_or(Ok(()), |taken| Err(self.at_its_line(taken)))
     }
 
     /// After the last row: everything is written, and what it refers to is there.
     pub(super) async fn finish(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         let (plan, modify) = (&self.plan.plan, modify_of(&self.plan)?);
-        if !modify.triggers.is_empty() {
+        if modify.takes_rows_singly() {
             let info = cx.info.clone();
             let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params: &[] };
             return self.heard.finish(plan, modify, &eval, cx).await;
         }
         let Some(rows) = self.rows.take() else { return Ok(()) };
-        let taken = rows.finish(modify, &plan.catalog, cx).await?;
+        let taken = rows.finish(self.router.catalog(plan), cx).await?;
         taken.map_or(Ok(()), |taken| Err(self.at_its_line(taken)))
     }
 
     /// The input has an error: a duplicate among the rows that PostgreSQL would have written by then comes
     /// first.
     pub(super) async fn or_duplicate(&mut self, cx: &mut ExecContext<'_>, error: SqlError) -> SqlError {
-        let (Some(rows), Ok(modify)) = (&mut self.rows, modify_of(&self.plan)) else { return error };
-        let taken = rows.first_taken(modify, &self.plan.plan.catalog, cx, self.written.line).await;
+        let Some(rows) = &mut self.rows else { return error };
+        let taken = rows.first_taken(self.router.catalog(&self.plan.plan), cx, self.written.line).await;
         match taken {
             Ok(Some(taken)) => self.at_its_line(taken),
             _ => error,

@@ -31,7 +31,7 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     // A row that fails a check is shown with all its values.
     let checked = !modify.checks.is_empty() || !modify.row_checks.is_empty();
     let is_seen = checked || !modify.generated.is_empty() || !modify.triggers.is_empty();
-    if plan.filter.is_some() || is_seen {
+    if plan.filter.is_some() || is_seen || modify.family.is_some() || modify.belonging.asks() {
         return stored;
     }
     let Some(keys) = key_columns(modify) else { return stored };

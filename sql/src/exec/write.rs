@@ -5,6 +5,7 @@
 //! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
 //! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
+//! - `route`: the partition that takes a row.
 //! - `trigger`: fires triggers. `deferred`: checks what has waited.
 
 mod bulk;
@@ -19,6 +20,7 @@ pub(crate) mod modify;
 pub(crate) mod modifying_cte;
 mod references;
 mod referential;
+mod route;
 mod shared_key;
 pub(crate) mod source;
 pub(crate) mod trigger;
@@ -28,3 +30,4 @@ pub(crate) use deferred::check_waiting;
 pub(crate) use foreign_key::{check_all_references, refuse_leaving};
 pub(crate) use modify::{CopiedRows, integer_of};
 pub(crate) use references::{Hold, References};
+pub(crate) use route::Router;

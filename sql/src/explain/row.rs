@@ -111,6 +111,12 @@ pub(super) async fn modify(
         ModifyAction::Delete { rows: TargetRows::Table(read) } => {
             ("Delete", table(explain, read, query, &params, cx)?)
         }
+        ModifyAction::Update { rows: TargetRows::Members(_), .. } => {
+            ("Update", members(explain, modify, &params, cx)?)
+        }
+        ModifyAction::Delete { rows: TargetRows::Members(_) } => {
+            ("Delete", members(explain, modify, &params, cx)?)
+        }
         _ => return Err(SqlError::not_built("EXPLAIN of MERGE")),
     };
     let target = &modify.codec.table;
@@ -136,6 +142,33 @@ pub(super) async fn modify(
         node = node.over(asked);
     }
     Ok(node.over(child))
+}
+
+/// The reads of the members of a family that may have rows to change.
+fn members(
+    explain: &ExplainPlan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let family = modify.family.as_ref().ok_or_else(|| SqlError::internal("members without a family"))?;
+    let eval = EvalContext { call: CallContext::new(cx.info, &explain.plan.catalog), params };
+    let mut reads = vec![];
+    for member in family.pruning.as_ref().map_or(Ok(vec![]), |pruning| pruning.members(&eval))? {
+        if let Some((read, filter)) = &family.member(modify, member, cx.info)?.read {
+            let query = Query { filter: filter.clone(), ..Query::default() };
+            reads.push(table(explain, read, Some(&query), params, cx)?);
+        }
+    }
+    if reads.len() < 2 {
+        return Ok(reads.pop().unwrap_or_else(|| Node::new("Result")));
+    }
+    Ok(reads.into_iter().fold(Node::new("Append"), |mut all, mut read| {
+        all.estimate.total += read.estimate.total;
+        all.estimate.rows += read.estimate.rows;
+        read.role = "Member";
+        all.over(read)
+    }))
 }
 
 fn source(rows: &InsertRows) -> Node {

@@ -130,6 +130,12 @@ impl TableRead {
         self.codec.table.partitioned.is_some()
     }
 
+    /// Makes it the read of the row where a cursor stands.
+    pub(crate) fn stand_at(&mut self, cursor: &str) {
+        self.filter = self.recheck.take().or(self.filter.take());
+        self.access = Access::Current(cursor.to_owned());
+    }
+
     /// The whole condition on a row that changed since it was found: an index access guaranteed some
     /// conjuncts of the old row only.
     pub(crate) fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {

@@ -1,11 +1,13 @@
 //! INSERT, UPDATE and DELETE: the rows to change, and everything a changed row has to pass.
 //!
 //! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and subqueries ask of the batch executor. `merge`: MERGE. `default`: the values
-//! of columns that no statement gives. `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
+//! of columns that no statement gives. `family`: partitions and heirs of the target.
+//! `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
 //! `row_check`: what policies and views ask of rows.
 
 mod by_query;
 mod default;
+mod family;
 mod first;
 mod foreign_key;
 mod listed;
@@ -13,7 +15,7 @@ mod merge;
 mod row_check;
 mod trigger;
 
-use super::access::{Access, TableRead};
+use super::access::TableRead;
 use super::prepare::PlanContext;
 use super::select::{is_scalar, plan_select, sequence_calls, wanted_columns};
 use super::table_read::{choose, slot_of};
@@ -23,10 +25,10 @@ use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
-    OutputColumn, Overriding, Query, rewrite,
+    OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
 };
 use crate::plan::BatchPlan;
-use crate::table::TableCodec;
+use crate::table::{Belonging, TableCodec};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use by_query::Elsewhere;
@@ -34,6 +36,7 @@ pub(crate) use by_query::{Around, given};
 pub use by_query::{RowExprs, TargetQuery};
 use default::{constant_null, source_of};
 pub(crate) use default::{default_of, source_of_column};
+pub use family::{FamilyPlan, Member};
 pub use first::First;
 use first::take_first;
 pub use foreign_key::ForeignKeyPlan;
@@ -67,14 +70,29 @@ pub struct ModifyPlan {
     pub triggers: Vec<Arc<TriggerPlan>>,
     /// Over the new row (the old one in DELETE) and what came with it from other tables.
     pub returning: Option<RowExprs>,
-    /// RETURNING of an INSERT reads `xmax`, which comes behind the row.
-    pub shows_xmax: bool,
+    /// The system columns that RETURNING reads and only the change of a row tells.
+    pub shows: Shows,
+    /// What a partition asks of its rows.
+    pub belonging: Belonging,
+    /// The tables below the target, where they take or have the rows.
+    pub family: Option<Box<FamilyPlan>>,
+}
+
+/// Places among the values that come behind a changed row.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Shows {
+    /// In an INSERT.
+    pub xmax: Option<usize>,
+    /// In a change of a family.
+    pub table: Option<usize>,
 }
 
 /// How the rows of an UPDATE or DELETE are found.
 #[derive(Debug)]
 pub enum TargetRows {
     Table(TableRead),
+    /// In each member of a family by a read of its own. This is the one that the target would have if it stored them all.
+    Members(TableRead),
     Query(Box<TargetQuery>),
 }
 
@@ -88,6 +106,12 @@ pub struct TriggerPlan {
 }
 
 impl ModifyPlan {
+    /// Whether new rows cannot go in bulk.
+    pub fn takes_rows_singly(&self) -> bool {
+        !self.triggers.is_empty()
+            || self.family.as_ref().is_some_and(|family| family.roster.takes_rows_singly)
+    }
+
     /// Whether an UPDATE gives a value to one of the columns.
     pub fn sets_any(&self, columns: &[i16]) -> bool {
         let holds = |column: &usize| columns.contains(&(*column as i16 + 1));
@@ -155,13 +179,22 @@ pub enum ModifyAction {
 }
 
 impl ModifyAction {
-    /// Whether the rows to change are found by the table's own access path.
-    fn reads_table(&self) -> bool {
-        matches!(
-            self,
-            ModifyAction::Update { rows: TargetRows::Table(_), .. }
-                | ModifyAction::Delete { rows: TargetRows::Table(_) }
-        )
+    /// How the rows to change are found.
+    pub fn target_rows(&self) -> Option<&TargetRows> {
+        match self {
+            ModifyAction::Update { rows, .. }
+            | ModifyAction::Delete { rows }
+            | ModifyAction::Merge { rows, .. } => Some(rows),
+            ModifyAction::Insert { .. } | ModifyAction::Referential => None,
+        }
+    }
+
+    /// The table's own access path, if that finds the rows to change.
+    pub fn read(&self) -> Option<&TableRead> {
+        match self.target_rows()? {
+            TargetRows::Table(read) | TargetRows::Members(read) => Some(read),
+            TargetRows::Query(_) => None,
+        }
     }
 
     /// Whether rows that refer to these columns may lose what they refer to. Triggers and generated columns
@@ -239,7 +272,7 @@ pub(crate) fn plan_modify(
     let listed = listed::as_list(modify)?;
     if let Some((asked, first)) = take_first(listed.as_ref().unwrap_or(modify), catalog)? {
         let (plan, columns) = plan_modify(cx, &asked, around)?;
-        if plan.action.reads_table() {
+        if plan.action.read().is_some() {
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
         }
     }
@@ -251,7 +284,9 @@ pub(crate) fn plan_modify(
     returning.iter_mut().try_for_each(|e| elsewhere.take(e))?;
     let from_elsewhere = elsewhere.columns.clone();
     let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
-    if is_insert && !from_elsewhere.iter().all(by_query::is_xmax) {
+    let place = |number| from_elsewhere.iter().position(|column| by_query::is_system(column, number));
+    let shows = Shows { xmax: place(XMAX).filter(|_| is_insert), table: place(TABLE_OID) };
+    if is_insert && shows.xmax.iter().chain(&shows.table).count() < from_elsewhere.len() {
         return Err(SqlError::not_built("this system column"));
     }
     let action = match &modify.kind {
@@ -268,7 +303,7 @@ pub(crate) fn plan_modify(
     };
     let columns = returning.is_some().then(|| super::prepare::output_columns(&modify.returning));
     let plan = compiler.plan(codec.clone(), action, returning)?;
-    Ok((ModifyPlan { shows_xmax: is_insert && !from_elsewhere.is_empty(), ..plan }, columns))
+    Ok((ModifyPlan { shows, family: FamilyPlan::of(cx, modify)?, ..plan }, columns))
 }
 
 /// What rows of a table have to pass when the action of a foreign key changes them.
@@ -276,7 +311,9 @@ pub(crate) fn plan_referential(cx: &PlanContext, table: Oid) -> Result<ModifyPla
     let codec = TableCodec::of(&cx.catalog, table)?;
     let modify = nothing(cx, table)?;
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
-    compiler.plan(codec.clone(), ModifyAction::Referential, None)
+    let family = codec.table.partitioned.as_ref().map(|_| FamilyPlan::new(cx.catalog.clone(), table));
+    let plan = compiler.plan(codec.clone(), ModifyAction::Referential, None)?;
+    Ok(ModifyPlan { family: family.transpose()?, ..plan })
 }
 
 /// What a compiler takes for its statement where there is none.
@@ -344,7 +381,9 @@ impl RowCompiler<'_> {
             referenced_by,
             triggers,
             returning,
-            shows_xmax: false,
+            shows: Shows::default(),
+            belonging: Belonging::of(catalog, self.table)?,
+            family: None,
             first: None,
             codec,
         })
@@ -377,20 +416,22 @@ impl RowCompiler<'_> {
             && asked().all(is_scalar)
             && wanted_columns(asked(), FromIndex(0), self.width).is_some();
         let all: Vec<usize> = self.table.live_columns().map(position).collect();
-        if let Some(cursor) = &self.modify.current_of {
-            if !plain {
+        if !plain {
+            if self.modify.current_of.is_some() {
                 return Err(SqlError::not_built("WHERE CURRENT OF with other tables or subqueries"));
             }
-            let mut read = choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all)?;
-            read.filter = read.recheck.take().or(read.filter);
-            read.access = Access::Current(cursor.clone());
-            return Ok(TargetRows::Table(read));
-        }
-        if !plain {
             let found = by_query::target_query(self.modify, elsewhere, self.around);
             return Ok(TargetRows::Query(Box::new(found)));
         }
-        choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all).map(TargetRows::Table)
+        let mut read = choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all)?;
+        if let Some(cursor) = &self.modify.current_of {
+            read.stand_at(cursor);
+        }
+        Ok(if family::reaches_below(self.modify) {
+            TargetRows::Members(read)
+        } else {
+            TargetRows::Table(read)
+        })
     }
 
     fn update(
@@ -401,7 +442,9 @@ impl RowCompiler<'_> {
     ) -> Result<ModifyAction> {
         let given: Vec<&Expr> =
             set.iter().map(|(_, e)| e).filter(|e| !matches!(e.kind, ExprKind::Default)).collect();
-        if let rows @ TargetRows::Table(_) = self.rows(codec, &given, elsewhere.clone())? {
+        if let rows @ (TargetRows::Table(_) | TargetRows::Members(_)) =
+            self.rows(codec, &given, elsewhere.clone())?
+        {
             let sequences = sequence_calls(given.into_iter())?;
             return Ok(ModifyAction::Update { rows, set: self.assignments(set)?, sequences });
         }

@@ -1,6 +1,6 @@
 //! A plan in one line, without any of its values: the executor, and how the row executor reaches its tables.
 
-use super::{InsertRows, ModifyAction, Plan, PlanKind, TableRead, TargetRows};
+use super::{InsertRows, ModifyAction, Plan, PlanKind, TableRead};
 use crate::table::Through;
 
 impl Plan {
@@ -14,8 +14,7 @@ impl Plan {
                 return Some(self.listed("row, then batch if large", reads));
             }
             PlanKind::Modify(modify) => match &modify.action {
-                ModifyAction::Update { rows: TargetRows::Table(read), .. }
-                | ModifyAction::Delete { rows: TargetRows::Table(read) } => vec![read],
+                action if action.read().is_some() => action.read().into_iter().collect(),
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => vec![],
                 ModifyAction::Insert { rows: InsertRows::Select(select), .. } => select.read.iter().collect(),
                 _ => return Some("batch".to_owned()),

@@ -15,6 +15,7 @@ use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use storage::Ts;
+use storage::key::split_table_prefix;
 use txn::{Key, LatestSource, LockMode, LockObject, Locked, TableMode, WaitPolicy, Writer};
 
 /// What a locked row is now.
@@ -154,6 +155,11 @@ pub(crate) async fn follow(
     loop {
         let now = cx.txn.open(cx.node).whereabouts(&key, since).await.map_err(txn_error)?;
         match now {
+            Some(now) if storage_of(&now) != storage_of(&key) => {
+                let message =
+                    "tuple to be locked was already moved to another partition due to concurrent update";
+                return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message));
+            }
             Some(now) if now != locked => locked = now,
             found => return Ok(found),
         }
@@ -161,6 +167,10 @@ pub(crate) async fn follow(
             return Ok(None);
         }
     }
+}
+
+fn storage_of(key: &Key) -> Option<u64> {
+    split_table_prefix(key).ok().map(|(prefix, _)| prefix.sid)
 }
 
 /// Locks a row that a snapshot at `since`, the statement's or a newer one, has, and says what it is now.

@@ -3,6 +3,7 @@
 use crate::info::SessionInfo;
 use crate::shared::usage::{RelationCount, RelationUsage};
 use crate::table::TableCodec;
+use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug)]
@@ -14,7 +15,14 @@ pub(crate) enum RowChange {
 
 /// See the module. Dropped without `commit`, it counts as rolled back.
 #[derive(Default)]
-pub(crate) struct Tally(Vec<OfTable>);
+pub(crate) struct Tally {
+    tables: Vec<OfTable>,
+    /// The places of those behind the first `FEW`, by the address of their counters.
+    places: FxHashMap<usize, usize>,
+}
+
+/// Tables that are found faster by looking at each; a statement may fill a thousand partitions.
+const FEW: usize = 8;
 
 struct OfTable {
     usage: Arc<RelationUsage>,
@@ -41,11 +49,16 @@ impl Lasting {
 impl Tally {
     fn of(&mut self, codec: &TableCodec, session: &SessionInfo) -> Option<&mut OfTable> {
         let usage = &codec.usage(session)?.table;
-        let at = self.0.iter().rposition(|table| Arc::ptr_eq(&table.usage, usage)).unwrap_or_else(|| {
-            self.0.push(OfTable { usage: usage.clone(), made: [0; 3], lasting: Lasting::default() });
-            self.0.len() - 1
-        });
-        self.0.get_mut(at)
+        let address = Arc::as_ptr(usage).addr();
+        let early = self.tables.iter().take(FEW).position(|table| Arc::ptr_eq(&table.usage, usage));
+        let at = early.or_else(|| self.places.get(&address).copied()).unwrap_or(self.tables.len());
+        if at == self.tables.len() {
+            self.tables.push(OfTable { usage: usage.clone(), made: [0; 3], lasting: Lasting::default() });
+            if at >= FEW {
+                self.places.insert(address, at);
+            }
+        }
+        self.tables.get_mut(at)
     }
 
     pub(crate) fn add(&mut self, codec: &TableCodec, session: &SessionInfo, change: RowChange) {
@@ -63,22 +76,22 @@ impl Tally {
 
     /// The rows that a commit would add to a table.
     pub(crate) fn growth(&self, usage: &Arc<RelationUsage>) -> i64 {
-        let found = self.0.iter().find(|table| Arc::ptr_eq(&table.usage, usage));
+        let found = self.tables.iter().find(|table| Arc::ptr_eq(&table.usage, usage));
         found.map_or(0, |table| table.lasting.growth())
     }
 
     pub(super) fn mark(&self) -> Vec<Lasting> {
-        self.0.iter().map(|table| table.lasting).collect()
+        self.tables.iter().map(|table| table.lasting).collect()
     }
 
     pub(super) fn rollback_to(&mut self, mark: &[Lasting]) {
-        for (at, table) in self.0.iter_mut().enumerate() {
+        for (at, table) in self.tables.iter_mut().enumerate() {
             table.lasting = mark.get(at).copied().unwrap_or_default();
         }
     }
 
     pub(super) fn commit(&mut self) {
-        for OfTable { usage, lasting, .. } in &self.0 {
+        for OfTable { usage, lasting, .. } in &self.tables {
             if lasting.is_truncated {
                 usage.truncated();
             }

@@ -8,20 +8,35 @@ use super::{Hold, References, exclusion};
 use crate::catalog::CatalogSnapshot;
 use crate::exec::access::{AscendingSearch, ExecContext, Timing};
 use crate::expr::EvalContext;
-use crate::plan::ModifyPlan;
-use crate::table::{IndexCodec, RowEncoder, duplicate_key};
+use crate::plan::{ForeignKeyPlan, ModifyPlan};
+use crate::table::{IndexCodec, RowEncoder, TableCodec, duplicate_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
 use txn::{Key, Load, ReadView, Run, RunWrite, TxnDb};
 
+/// Rows of one table, or of many partitions.
 pub(crate) struct BulkRows {
-    /// Rows under number 0, then the entries of each index.
     load: Load,
-    references: References,
-    /// Rows that exclusion constraints look at when they are written, by mark.
-    watched: Vec<(Key, u64)>,
-    key: Vec<u8>,
+    tables: Vec<Loaded>,
+    /// Of each table among `tables`.
+    places: FxHashMap<Oid, usize>,
+    /// The place of the table that got the last row.
+    last: usize,
+    /// Rows that exclusion constraints look at when they are written: their table's place, key and mark.
+    watched: Vec<(usize, Key, u64)>,
     row: Vec<u8>,
+}
+
+/// A table that gets rows.
+struct Loaded {
+    codec: Arc<TableCodec>,
+    /// The number of its rows in the load; those of its indexes follow.
+    number: usize,
+    foreign_keys: Vec<Arc<ForeignKeyPlan>>,
+    references: References,
+    key: Vec<u8>,
 }
 
 /// A key that exists already, and the mark of the row that brought it again.
@@ -31,13 +46,26 @@ pub(crate) struct Taken {
 }
 
 impl BulkRows {
-    pub(crate) fn new(db: &TxnDb, modify: &ModifyPlan) -> BulkRows {
-        BulkRows {
-            load: Load::new(db, 1 + modify.codec.indexes.len()),
-            references: References::new(db, &modify.references, Hold::Each),
-            watched: vec![],
-            key: modify.codec.prefix().to_vec(),
-            row: vec![],
+    pub(crate) fn new(db: &TxnDb) -> BulkRows {
+        let (tables, places, watched) = Default::default();
+        BulkRows { load: Load::new(db, 0), tables, places, last: 0, watched, row: vec![] }
+    }
+
+    /// Makes a table the one that `gather` gives rows to.
+    pub(crate) fn turn_to(&mut self, db: &TxnDb, modify: &ModifyPlan) {
+        let table = modify.codec.table.oid;
+        if self.tables.get(self.last).is_some_and(|last| last.codec.table.oid == table) {
+            return;
+        }
+        self.last = *self.places.entry(table).or_insert(self.tables.len());
+        if self.last == self.tables.len() {
+            self.tables.push(Loaded {
+                number: self.tables.last().map_or(0, |before| before.number + 1 + before.codec.indexes.len()),
+                foreign_keys: modify.references.clone(),
+                references: References::new(db, &modify.references, Hold::Each),
+                key: modify.codec.prefix().to_vec(),
+                codec: modify.codec.clone(),
+            });
         }
     }
 
@@ -45,69 +73,71 @@ impl BulkRows {
     /// that keys are made of. Marks ascend; the lowest one is named in errors.
     pub(crate) fn gather(
         &mut self,
-        modify: &ModifyPlan,
         eval: &EvalContext<'_>,
         values: &[Datum],
         row: &mut RowEncoder<'_>,
         row_id: i64,
         mark: u64,
     ) -> Result<()> {
-        let codec = &modify.codec;
-        self.key = codec.row_key_in(std::mem::take(&mut self.key), values, row_id)?;
-        let key = &self.key;
+        let Loaded { codec, number, foreign_keys, references, key } = &mut self.tables[self.last];
+        *key = codec.row_key_in(std::mem::take(key), values, row_id)?;
+        let key = &*key;
         self.row.clear();
         row.finish(&mut self.row)?;
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
-        self.load.push(0, RunWrite { key, row: &self.row, unique, mark });
+        self.load.push(*number, RunWrite { key, row: &self.row, unique, mark });
         for (at, index) in codec.indexes.iter().enumerate() {
             let Some(entry) = index.entry(values, codec.key_suffix(key), eval)? else { continue };
             let unique = entry.exclusive.then_some(index.oid.0);
-            self.load.push(1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });
+            self.load.push(*number + 1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });
         }
         if codec.indexes.iter().any(|index| index.exclusion.is_some()) {
-            self.watched.push((Key::copy_from_slice(key), mark));
+            self.watched.push((self.last, Key::copy_from_slice(key), mark));
         }
-        self.references.note(&modify.references, values, mark)
+        references.note(foreign_keys, values, mark)
     }
 
     /// Writes what has been gathered, if it is enough.
     pub(crate) async fn write_if_full(
         &mut self,
-        modify: &ModifyPlan,
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
     ) -> Result<Option<Taken>> {
         if self.load.is_full() {
             cx.cancel.check()?;
-            if let Some(taken) = self.look_for_taken(modify, catalog, cx, u64::MAX, false).await? {
+            if let Some(taken) = self.look_for_taken(catalog, cx, u64::MAX, false).await? {
                 return Ok(Some(taken));
             }
             self.load.write(cx.txn.open(cx.node)).await.map_err(txn_error)?;
-            if let Some(excluded) =
-                Box::pin(first_excluded(std::mem::take(&mut self.watched), modify, cx)).await?
-            {
+            if let Some(excluded) = Box::pin(self.first_excluded(cx)).await? {
                 return Ok(Some(excluded));
             }
+            // What each of many tables refers to may be little, and all of it much.
+            if self.tables.len() > 1 {
+                for table in &mut self.tables {
+                    Box::pin(table.references.check_now(&table.foreign_keys, cx)).await?;
+                }
+            }
         }
-        self.references.check_if_many(&modify.references, cx).await?;
+        if let Some(table) = self.tables.get_mut(self.last) {
+            table.references.check_if_many(&table.foreign_keys, cx).await?;
+        }
         Ok(None)
     }
 
     /// Answers the first duplicate up to a mark; nothing more is to come.
     pub(crate) async fn first_taken(
         &mut self,
-        modify: &ModifyPlan,
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
         upto: u64,
     ) -> Result<Option<Taken>> {
-        self.look_for_taken(modify, catalog, cx, upto, true).await
+        self.look_for_taken(catalog, cx, upto, true).await
     }
 
     /// Sorts what has been gathered, waits for those who are writing one of its keys, and looks for duplicates.
     async fn look_for_taken(
         &mut self,
-        modify: &ModifyPlan,
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
         upto: u64,
@@ -116,14 +146,14 @@ impl BulkRows {
         self.load.sort().await.map_err(txn_error)?;
         self.load.claim(cx.txn.open(cx.node), last, cx.info.lock_timeout).await.map_err(txn_error)?;
         let view = cx.txn.open(cx.node).fresh_view();
-        let taken = first_taken(&view, self.load.run(), 1 + modify.codec.indexes.len(), upto).await?;
+        let taken = first_taken(&view, self.load.run(), self.load.run().indexes().end, upto).await?;
         Ok(taken.map(|write| {
             let index = Oid(write.unique.unwrap_or_default());
             let is_deferred = |of: &IndexCodec| {
                 let timing = cx.txn.constraints.timing(of.constraint, of.deferral);
                 of.oid == index && timing == Timing::Deferred
             };
-            if modify.codec.indexes.iter().any(is_deferred) {
+            if self.tables.iter().flat_map(|table| &table.codec.indexes).any(is_deferred) {
                 let error = SqlError::not_built("COPY of keys that are taken under a deferred constraint");
                 return Taken { mark: write.mark, error };
             }
@@ -136,37 +166,33 @@ impl BulkRows {
     /// After the last row: everything is written, and what it refers to is there.
     pub(crate) async fn finish(
         mut self,
-        modify: &ModifyPlan,
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
     ) -> Result<Option<Taken>> {
-        if let Some(taken) = self.first_taken(modify, catalog, cx, u64::MAX).await? {
+        if let Some(taken) = self.first_taken(catalog, cx, u64::MAX).await? {
             return Ok(Some(taken));
         }
-        self.load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)?;
-        if let Some(excluded) =
-            Box::pin(first_excluded(std::mem::take(&mut self.watched), modify, cx)).await?
-        {
+        let load = std::mem::replace(&mut self.load, Load::new(&cx.node.db, 0));
+        load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)?;
+        if let Some(excluded) = Box::pin(self.first_excluded(cx)).await? {
             return Ok(Some(excluded));
         }
-        self.references.finish(&modify.references, cx).await?;
+        for table in &mut self.tables {
+            table.references.finish(&table.foreign_keys, cx).await?;
+        }
         Ok(None)
     }
-}
 
-/// Shows rows that were written to the exclusion constraints.
-async fn first_excluded(
-    rows: Vec<(Key, u64)>,
-    modify: &ModifyPlan,
-    cx: &mut ExecContext<'_>,
-) -> Result<Option<Taken>> {
-    for (key, mark) in rows {
-        cx.cancel.check()?;
-        if let Some(error) = exclusion::admit_written(cx, &modify.codec, &key).await? {
-            return Ok(Some(Taken { mark, error }));
+    /// Shows the rows that were written to the exclusion constraints.
+    async fn first_excluded(&mut self, cx: &mut ExecContext<'_>) -> Result<Option<Taken>> {
+        for (table, key, mark) in std::mem::take(&mut self.watched) {
+            cx.cancel.check()?;
+            if let Some(error) = exclusion::admit_written(cx, &self.tables[table].codec, &key).await? {
+                return Ok(Some(Taken { mark, error }));
+            }
         }
+        Ok(None)
     }
-    Ok(None)
 }
 
 /// Of a sorted run the write with the lowest mark, up to `upto`, whose key came before, or is in the view.

@@ -1,21 +1,30 @@
-//! What a changed row has to pass by itself: NOT NULL, CHECK, generated columns.
+//! What a changed row has to pass by itself: NOT NULL, CHECK, generated columns, the bounds of its partition.
 
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
-use crate::plan::{ModifyPlan, Plan};
+use crate::plan::{Member, ModifyPlan, Plan};
 use crate::privilege::tell::{Told, told};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use smallvec::SmallVec;
+use std::borrow::Cow;
 use txn::{Key, LatestSource};
 
 /// Requires the target's descriptor to stay as the plan knows it until the commit. The lock of the table,
 /// which the statement took before, lets a DDL wait instead.
 pub(crate) async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecContext<'_>) -> Result<()> {
-    let table = &modify.codec.table;
+    pin_table(&plan.catalog, &modify.codec.table, cx).await
+}
+
+/// The same for a table as `catalog` has it.
+pub(super) async fn pin_table(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
     let newest = match cx.txn.pinned(table.oid) {
         Some(newest) => newest,
         None => {
@@ -24,20 +33,24 @@ pub(crate) async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecCo
             let source = txn.latest(&key).await.map_err(txn_error)?.source;
             let LatestSource::Committed(newest) = source else { return Ok(()) };
             txn.require(key, newest);
-            refuse_other_indexes(plan, table, cx)?;
+            refuse_other_indexes(catalog, table, cx)?;
             cx.txn.pin(table.oid, newest);
             newest
         }
     };
-    if newest > plan.catalog.version { Err(SqlError::schema_changed()) } else { Ok(()) }
+    if newest > catalog.version { Err(SqlError::schema_changed()) } else { Ok(()) }
 }
 
 /// An index that is being built comes, and may go, without a change of its table's descriptor; so does a successor.
 /// An index build waits for every transaction that holds the table's lock and planned with the newest index list.
-fn refuse_other_indexes(plan: &Plan, table: &TableDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+fn refuse_other_indexes(
+    planned: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
     let Some(newest) = cx.node.catalog.snapshot(table.database) else { return Ok(()) };
     // Of a table that is gone its descriptor tells.
-    if newest.version == plan.catalog.version || newest.table(table.oid).is_none() {
+    if newest.version == planned.version || newest.table(table.oid).is_none() {
         return Ok(());
     }
     let changes = cx.txn.catalog().changes();
@@ -48,45 +61,79 @@ fn refuse_other_indexes(plan: &Plan, table: &TableDescriptor, cx: &ExecContext<'
         let successor = catalog.successor_of(table.oid).map(|successor| (successor.oid, 0));
         indexes.chain(successor).filter(|(oid, _)| others(oid)).collect()
     };
-    if all(&plan.catalog) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
+    if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
+}
+
+/// Where a row is written: to the table that a statement names, or to a member of its family.
+#[derive(Clone, Copy)]
+pub(crate) struct Written<'p> {
+    pub(crate) statement: &'p ModifyPlan,
+    pub(crate) member: Option<&'p Member>,
+}
+
+impl<'p> From<&'p ModifyPlan> for Written<'p> {
+    fn from(statement: &'p ModifyPlan) -> Written<'p> {
+        Written { statement, member: None }
+    }
+}
+
+impl<'p> Written<'p> {
+    /// That of the table that stores the row.
+    pub(crate) fn plan(self) -> &'p ModifyPlan {
+        self.member.map_or(self.statement, |member| &member.plan)
+    }
+
+    /// The row as the table that the statement names shows it.
+    pub(super) fn as_named(self, row: &[Datum]) -> Cow<'_, [Datum]> {
+        match self.member.filter(|member| !member.columns.is_same()) {
+            Some(member) => Cow::Owned(member.columns.up(row)),
+            None => Cow::Borrowed(row),
+        }
+    }
 }
 
 /// Fills generated columns and asks NOT NULL and CHECK.
-pub(crate) fn complete_row(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    let modify = to.plan();
     for (column, expr) in &modify.generated {
         values[*column] = expr.eval(eval, values)?;
     }
     for column in &modify.not_null {
         if values[*column].is_null() {
-            return Err(not_null_violation(modify, eval, *column, values));
+            return Err(not_null_violation(to, eval, *column, values));
         }
     }
     for (name, check) in &modify.checks {
         if let Datum::Bool(false) = check.eval(eval, values)? {
-            return Err(check_violation(modify, eval, name, values));
+            return Err(check_violation(to, eval, name, values));
         }
     }
     Ok(())
 }
 
-/// The relation that the statement names: its schema and name.
-fn named<'m>(modify: &'m ModifyPlan, eval: &EvalContext<'_>) -> (String, &'m str) {
-    let table = &modify.codec.table;
-    (schema_name(eval.call.catalog, table.schema), &table.name)
+/// As `complete_row`, for a new row: it has to be within the bounds of its partition, too.
+pub(crate) fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    complete_row(to, eval, values)?;
+    let modify = to.plan();
+    let was_sent_here = to.member.is_some() && modify.triggers.is_empty();
+    match was_sent_here || modify.belonging.holds(eval, values)? {
+        true => Ok(()),
+        false => Err(partition_violation(to, eval, values)),
+    }
 }
 
 /// With the failing row as its detail, as far as the role may know it.
 pub(super) fn with_row(
     error: SqlError,
-    modify: &ModifyPlan,
+    to: Written<'_>,
     eval: &EvalContext<'_>,
     values: &[Datum],
 ) -> SqlError {
-    let (table, call) = (&modify.codec.table, &eval.call);
+    let (table, call, values) = (&to.statement.codec.table, &eval.call, to.as_named(values));
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
     };
-    match told(call.catalog, call.session.role, table, |column| modify.action.gives(column)) {
+    match told(call.catalog, call.session.role, table, |column| to.statement.action.gives(column)) {
         Told::Nothing => error,
         Told::All => {
             let row = text(&mut table.live_columns());
@@ -100,26 +147,30 @@ pub(super) fn with_row(
     }
 }
 
-fn not_null_violation(
-    modify: &ModifyPlan,
-    eval: &EvalContext<'_>,
-    column: usize,
-    values: &[Datum],
-) -> SqlError {
-    let table = &modify.codec.table;
-    let name = &table.columns[column].name;
-    let (schema, relation) = named(modify, eval);
+/// An error about a row and the table that was to store it.
+fn violation(error: SqlError, to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    with_row(error, to, eval, values)
+        .with_table(schema_name(eval.call.catalog, table.schema), table.name.clone())
+}
+
+fn not_null_violation(to: Written<'_>, eval: &EvalContext<'_>, column: usize, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    let (name, relation) = (&table.columns[column].name, &table.name);
     let message =
         format!("null value in column \"{name}\" of relation \"{relation}\" violates not-null constraint");
-    with_row(SqlError::new(SqlState::NOT_NULL_VIOLATION, message), modify, eval, values)
-        .with_table(schema, relation)
+    violation(SqlError::new(SqlState::NOT_NULL_VIOLATION, message), to, eval, values)
         .with_column(name.clone())
 }
 
-fn check_violation(modify: &ModifyPlan, eval: &EvalContext<'_>, check: &str, values: &[Datum]) -> SqlError {
-    let (schema, relation) = named(modify, eval);
+fn check_violation(to: Written<'_>, eval: &EvalContext<'_>, check: &str, values: &[Datum]) -> SqlError {
+    let relation = &to.plan().codec.table.name;
     let message = format!("new row for relation \"{relation}\" violates check constraint \"{check}\"");
-    with_row(SqlError::new(SqlState::CHECK_VIOLATION, message), modify, eval, values)
-        .with_table(schema, relation)
-        .with_constraint(check)
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values).with_constraint(check)
+}
+
+pub(super) fn partition_violation(to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let message =
+        format!("new row for relation \"{}\" violates partition constraint", to.plan().codec.table.name);
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values)
 }

@@ -6,7 +6,7 @@
 //! inserter waits for the first one; validation at commit stays the truth.
 //!
 //! - `first`: subqueries that run before. `targets`: the rows that an UPDATE or DELETE changes, locked. `conflict`: ON CONFLICT.
-//! - `merge`: MERGE, which does all three.
+//! - `merge`: MERGE, which does all three. `members`: partitions and heirs, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views ask of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
 //! - `copied`: rows of a COPY that triggers want to hear of.
@@ -18,16 +18,17 @@ mod deferrable;
 mod expressions;
 mod first;
 mod instead;
+mod members;
 mod merge;
 mod row_check;
 mod targets;
 
 pub(crate) use copied::CopiedRows;
 
-use super::referential::Replaced;
+use super::referential::Task;
 use super::source::column_value;
 use super::trigger::{Changed, ChangedTable};
-use super::{BulkRows, constraint, foreign_key, shared_key};
+use super::{BulkRows, Router, constraint, foreign_key, shared_key};
 use crate::exec::access::deferred::keys::Missing;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::access::sequence::fetch_for_row;
@@ -37,7 +38,7 @@ use crate::exec::row::select::{self, SelectState, project};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::CheckedRow;
 use crate::plan::{
-    ColumnSource, ConflictPlan, InsertRows, ModifyAction, ModifyPlan, Plan, RowExprs, TargetRows,
+    ColumnSource, ConflictPlan, InsertRows, Member, ModifyAction, ModifyPlan, Plan, RowExprs, TargetRows,
 };
 use crate::resources::HeldRows;
 use crate::table::{Entry, IndexCodec, TableCodec, duplicate_key};
@@ -77,7 +78,14 @@ impl ModifyState {
 /// Everything one modification carries through its functions.
 pub(super) struct Change<'e, 'c> {
     pub(super) plan: &'e Plan,
+    /// That of the table that the statement names.
+    pub(super) statement: &'e ModifyPlan,
+    /// That of the table in hand: the same, or `member`'s.
     pub(super) modify: &'e ModifyPlan,
+    pub(super) member: Option<&'e Member>,
+    router: Router,
+    /// The members that may have rows to change.
+    to_search: Vec<Oid>,
     pub(super) eval: EvalContext<'e>,
     pub(super) cx: &'e mut ExecContext<'c>,
     pub(super) affected: u64,
@@ -90,8 +98,8 @@ pub(super) struct Change<'e, 'c> {
     pub(super) once: bool,
     /// Rows for a RETURNING that needs a query, which runs at the end.
     pub(super) returned: Vec<Vec<Datum>>,
-    /// Referenced rows before and after, while foreign keys point at the table.
-    pub(super) referenced: Vec<Replaced>,
+    /// Foreign keys that point at changed rows.
+    pub(super) referenced: Vec<Task>,
     /// Keys that new rows refer to and whose rows were not there: another row of the statement may
     /// still bring them.
     pub(super) missing: Vec<Missing>,
@@ -130,6 +138,9 @@ pub(crate) async fn run(
         let mut change = Change::new(plan, modify, eval, cx);
         change.given = state.given.clone().unwrap_or_default();
         change.once = state.given.is_some();
+        if modify.family.as_ref().is_some_and(|family| family.pruning.is_some()) {
+            Box::pin(change.hold_searched()).await?;
+        }
         change.make().await.map_err(SqlError::past_replanning)?;
         let Change { affected, returning, held, .. } = change;
         state.done = Some(affected);
@@ -199,7 +210,11 @@ impl<'e, 'c> Change<'e, 'c> {
         let since = (constraints.shared_from_now(), constraints.excluded.len());
         Change {
             plan,
+            statement: modify,
             modify,
+            member: None,
+            router: Router::default(),
+            to_search: vec![],
             eval,
             cx,
             affected: 0,
@@ -237,6 +252,7 @@ impl Change<'_, '_> {
             ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await?,
             ModifyAction::Referential => return Err(SqlError::internal("an action without its statement")),
         }
+        self.leave();
         self.finish_returning().await?;
         self.end().await
     }
@@ -308,20 +324,20 @@ impl Change<'_, '_> {
     /// Many rows go in bulk, if nobody wants to hear of each.
     async fn go_on_in_bulk(&mut self, on_conflict: Option<&ConflictPlan>) -> Result<()> {
         if let Some(bulk) = &mut self.bulk {
-            let taken = bulk.write_if_full(self.modify, &self.plan.catalog, self.cx).await?;
+            let taken = bulk.write_if_full(self.eval.call.catalog, self.cx).await?;
             return taken.map_or(Ok(()), |taken| Err(taken.error));
         }
         let unheard =
-            self.modify.returning.is_none() && self.modify.triggers.is_empty() && !self.checks_written();
+            self.modify.returning.is_none() && !self.modify.takes_rows_singly() && !self.checks_written();
         if self.affected >= FEW_ROWS && on_conflict.is_none() && unheard && !self.shares_keys() {
-            self.bulk = Some(BulkRows::new(&self.cx.node.db, self.modify));
+            self.bulk = Some(BulkRows::new(&self.cx.node.db));
         }
         Ok(())
     }
 
     async fn end_bulk(&mut self) -> Result<()> {
         let Some(bulk) = self.bulk.take() else { return Ok(()) };
-        let taken = Box::pin(bulk.finish(self.modify, &self.plan.catalog, self.cx)).await?;
+        let taken = Box::pin(bulk.finish(self.eval.call.catalog, self.cx)).await?;
         taken.map_or(Ok(()), |taken| Err(taken.error))
     }
 
@@ -342,29 +358,55 @@ impl Change<'_, '_> {
         self.insert_values(values, on_conflict).await
     }
 
+    /// Inserts a row of the table that the statement names.
     async fn insert_values(
         &mut self,
         mut values: Vec<Datum>,
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
+        if !self.modify.triggers.is_empty() && self.modify.is_instead() {
+            return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
+        }
+        if self.codec().table.partitioned.is_some() {
+            values = self.enter_partition(values).await?;
+        }
+        if let Some(values) = self.admit_new(CheckedRow::Inserted, values).await? {
+            self.store_new(values, on_conflict).await?;
+        }
+        self.leave();
+        Ok(())
+    }
+
+    /// A new row as triggers leave it, complete and checked; `None`: one of them left it out.
+    async fn admit_new(&mut self, kind: CheckedRow, mut values: Vec<Datum>) -> Result<Option<Vec<Datum>>> {
         if !self.modify.triggers.is_empty() {
-            if self.modify.is_instead() {
-                return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
+            if self.bulk.is_some() {
+                // The partition has got them since the first row.
+                return Err(SqlError::schema_changed());
             }
             match self.before_row(TriggerEvent::Insert, None, Some(values)).await? {
                 Some(row) => values = row,
-                None => return Ok(()),
+                None => return Ok(None),
             }
         }
-        self.check_new_row(CheckedRow::Inserted, &mut values).await?;
-        constraint::complete_row(self.modify, &self.eval, &mut values)?;
-        let row_id = if self.codec().has_row_id() { self.cx.node.next_row_id().await? } else { 0 };
+        self.check_new_row(kind, &mut values).await?;
+        constraint::complete_new_row(self.written(), &self.eval, &mut values)?;
+        Ok(Some(values))
+    }
+
+    async fn new_row_id(&mut self) -> Result<i64> {
+        if self.codec().has_row_id() { self.cx.node.next_row_id().await } else { Ok(0) }
+    }
+
+    async fn store_new(&mut self, values: Vec<Datum>, on_conflict: Option<&ConflictPlan>) -> Result<()> {
+        let row_id = self.new_row_id().await?;
         if let Some(bulk) = &mut self.bulk {
             self.affected += 1;
             self.cx.txn.tally.add(&self.modify.codec, self.cx.info, RowChange::Insert);
             let mut row = self.modify.codec.encoder()?;
             row.set_all(&values);
-            return bulk.gather(self.modify, &self.eval, &values, &mut row, row_id, self.affected);
+            bulk.turn_to(&self.cx.node.db, self.modify);
+            return bulk.gather(&self.eval, &values, &mut row, row_id, self.affected);
         }
         let key = Key::from(self.codec().row_key(&values, row_id)?);
         if let Some(on_conflict) = on_conflict
@@ -382,7 +424,8 @@ impl Change<'_, '_> {
 
     /// What RETURNING of an INSERT reads behind the row: the transaction that had locked it.
     fn xmax(&self, holder: Oid) -> Vec<Datum> {
-        if self.modify.shows_xmax { vec![Datum::Oid(holder)] } else { vec![] }
+        let shows = self.statement.shows;
+        vec![Datum::Oid(holder); shows.xmax.iter().chain(&shows.table).count()]
     }
 
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
@@ -395,26 +438,36 @@ impl Change<'_, '_> {
     /// The same, without the statistics of a table.
     async fn count(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
         self.affected += 1;
-        match &self.modify.returning {
-            None => {}
-            Some(RowExprs::Compiled(targets)) => {
-                let mut row = Vec::with_capacity(targets.len());
-                match elsewhere {
-                    [] => project(targets, &self.eval, values, &mut row)?,
-                    _ => project(targets, &self.eval, &[values, elsewhere].concat(), &mut row)?,
-                }
-                self.held.add(&self.cx.node.engine, &row)?;
-                self.returning.push_back(row);
-            }
-            Some(RowExprs::Query { .. }) => {
-                let row = [values, elsewhere].concat();
-                self.held.add(&self.cx.node.engine, &row)?;
-                self.returned.push(row);
-            }
+        if let Some(returning) = &self.statement.returning {
+            self.keep_returned(returning, values, elsewhere)?;
         }
         if self.affected.is_multiple_of(SPILL_EVERY) {
             self.cx.cancel.check()?;
             self.cx.txn.open(self.cx.node).spill_if_needed().await.map_err(txn_error)?;
+        }
+        Ok(())
+    }
+
+    fn keep_returned(&mut self, returning: &RowExprs, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        let mut whole = self.written().as_named(values);
+        if !elsewhere.is_empty() {
+            let whole = whole.to_mut();
+            whole.extend_from_slice(elsewhere);
+            if let Some(at) = self.statement.shows.table {
+                whole[self.statement.codec.width() + at] = Datum::Oid(self.codec().table.oid);
+            }
+        }
+        match returning {
+            RowExprs::Compiled(targets) => {
+                let mut row = Vec::with_capacity(targets.len());
+                project(targets, &self.eval, &whole, &mut row)?;
+                self.held.add(&self.cx.node.engine, &row)?;
+                self.returning.push_back(row);
+            }
+            RowExprs::Query { .. } => {
+                self.held.add(&self.cx.node.engine, &whole)?;
+                self.returned.push(whole.into_owned());
+            }
         }
         Ok(())
     }
@@ -473,7 +526,7 @@ impl Change<'_, '_> {
     /// key is waited for and a taken key is reported here, not at COMMIT.
     async fn insert_unique(&mut self, key: Key, row: Vec<u8>, index: Oid) -> Result<()> {
         if self.lock_new(&key).await?.is_some() {
-            let error = duplicate_key(&self.plan.catalog, self.cx.info.role, index, &key);
+            let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, &key);
             return Err(error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index")));
         }
         self.cx.txn.open(self.cx.node).insert(key, row.into(), index.0);
@@ -525,7 +578,7 @@ impl Change<'_, '_> {
 
     /// How strongly the rows that are found are locked before anything is known of their change.
     fn strength(&self) -> LockMode {
-        match self.modify.action {
+        match self.statement.action {
             ModifyAction::Update { .. } => LockMode::NoKeyUpdate,
             ModifyAction::Insert { .. }
             | ModifyAction::Delete { .. }
@@ -566,18 +619,18 @@ impl Change<'_, '_> {
         set: &[(usize, crate::expr::Compiled)],
         sequences: &[crate::expr::Compiled],
     ) -> Result<()> {
-        let width = self.codec().width();
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows).await? {
             for (key, row) in batch {
                 if self.once && self.wrote(&key) {
                     continue;
                 }
-                let (old, elsewhere) = row.split_at(width);
+                self.enter_holder(&key).await?;
+                let ((old, elsewhere), named) = (row.split_at(self.codec().width()), self.as_named(&row));
                 let mut values = old.to_vec();
                 fetch_for_row(self.cx, &self.eval, sequences).await?;
                 for (column, expr) in set {
-                    values[*column] = expr.eval(&self.eval, &row)?;
+                    values[self.place_of(*column)?] = expr.eval(&self.eval, &named)?;
                 }
                 self.replace(&key, old, values, elsewhere).await?;
             }
@@ -610,6 +663,7 @@ impl Change<'_, '_> {
                 if self.once && self.wrote(&key) {
                     continue;
                 }
+                self.enter_holder(&key).await?;
                 self.remove(&key, row).await?;
             }
         }
@@ -646,8 +700,11 @@ impl Change<'_, '_> {
             }
             self.check_untouched(key, "updated")?;
         }
+        if !self.modify.belonging.holds(&self.eval, &values)? {
+            return Box::pin(self.move_row(key, old, values, elsewhere)).await;
+        }
         self.check_new_row(CheckedRow::Updated, &mut values).await?;
-        constraint::complete_row(self.modify, &self.eval, &mut values)?;
+        constraint::complete_row(self.written(), &self.eval, &mut values)?;
         let codec = self.codec();
         let new_key = match codec.has_row_id() {
             true => key.clone(),
@@ -684,17 +741,6 @@ impl Change<'_, '_> {
             }
         }
         Ok(false)
-    }
-
-    /// Keeps what a referenced row was, and became, for the check at the statement's end.
-    fn left_behind(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
-        if !self.modify.referenced_by.is_empty() {
-            let engine = &self.cx.node.engine;
-            self.held.add(engine, old)?;
-            self.held.add(engine, new.as_deref().unwrap_or_default())?;
-            self.referenced.push((old.to_vec(), new));
-        }
-        Ok(())
     }
 
     /// Looks up the keys that a new or changed row refers to. Those that are not there wait for the

@@ -124,11 +124,21 @@ impl References {
         references: &[Arc<ForeignKeyPlan>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        let most = cx.node.db.run_bytes();
-        if self.bytes() < most {
+        if self.bytes() < cx.node.db.run_bytes() {
             return Ok(());
         }
+        self.check_now(references, cx).await
+    }
+
+    /// The same, however little it is.
+    pub(crate) async fn check_now(
+        &mut self,
+        references: &[Arc<ForeignKeyPlan>],
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let most = cx.node.db.run_bytes();
         for (reference, own) in references.iter().zip(&mut self.of) {
+            own.known = FxHashSet::default();
             own.look_up(reference, self.hold, self.seen.as_ref(), cx).await?;
             own.defer(reference, cx)?;
         }

@@ -10,7 +10,7 @@ use super::key_value::assigned;
 use super::modify::Change;
 use super::trigger::Changed;
 use super::{constraint, foreign_key};
-use crate::catalog::{ColumnMap, ReferentialAction as Action, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::{Timing, lock_relation};
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
@@ -25,10 +25,10 @@ use std::sync::Arc;
 use txn::{LockObject, TableMode, WaitPolicy};
 
 /// A row of a referenced table before and after; `None`: it went away.
-pub(super) type Replaced = (Vec<Datum>, Option<Vec<Datum>>);
+type Replaced = (Vec<Datum>, Option<Vec<Datum>>);
 
 /// One foreign key that points at one changed row.
-struct Task {
+pub(super) struct Task {
     reference: Arc<ForeignKeyPlan>,
     row: Arc<Replaced>,
 }
@@ -48,32 +48,57 @@ struct Cascade {
     plan: Arc<ModifyPlan>,
     event: TriggerEvent,
     changed: Vec<Changed>,
-    /// The table is the one that has the key, not a partition of it: its triggers of statements run.
-    is_named: bool,
 }
 
 impl Change<'_, '_> {
+    /// Keeps what a referenced row was, and became, for the statement's end.
+    pub(super) fn left_behind(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
+        if !self.modify.referenced_by.is_empty() {
+            let row = self.replaced(old, new)?;
+            let task =
+                |reference: &Arc<ForeignKeyPlan>| Task { reference: reference.clone(), row: row.clone() };
+            self.referenced.extend(self.modify.referenced_by.iter().map(task));
+        }
+        Ok(())
+    }
+
+    /// The same for a row that has moved to another partition: it is gone for the keys that do not lead there too.
+    pub(super) fn left_partition(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
+        let (modify, target, catalog) = (self.modify, &self.statement.codec.table, self.eval.call.catalog);
+        for reference in &modify.referenced_by {
+            let referenced = reference.key.referenced_table;
+            let is_above = |above: &TableDescriptor| above.oid == referenced;
+            let follows = is_above(target) || catalog.partitioned_above(target).any(is_above);
+            if !follows && referenced != modify.codec.table.oid {
+                return Err(moves_below_key(catalog, referenced, target));
+            }
+            let row = self.replaced(old, new.clone().filter(|_| follows))?;
+            self.referenced.push(Task { reference: reference.clone(), row });
+        }
+        Ok(())
+    }
+
+    fn replaced(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<Arc<Replaced>> {
+        self.held.add(&self.cx.node.engine, old)?;
+        self.held.add(&self.cx.node.engine, new.as_deref().unwrap_or_default())?;
+        Ok(Arc::new((old.to_vec(), new)))
+    }
+
     /// Carries out the actions of the foreign keys that point at changed rows, then asks again for the
     /// keys whose rows were not there when the rows that refer to them were written.
     pub(super) async fn settle(&mut self) -> Result<()> {
-        let mut tasks = vec![];
-        push_tasks(&mut tasks, self.modify, std::mem::take(&mut self.referenced));
-        let (mut rules, mut cascades) = (Rules::new(), Vec::<Cascade>::new());
+        let mut tasks = std::mem::take(&mut self.referenced);
+        tasks.reverse();
+        let (mut rules, mut cascades) = (Rules::new(), vec![]);
         while let Some(task) = tasks.pop() {
             Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
         }
-        // The rows of partitions before the statement of their table.
-        cascades.sort_by_key(|cascade| cascade.plan.codec.table.partitioned.is_some());
-        for Cascade { plan, event, changed, is_named } in cascades {
+        for Cascade { plan, event, changed } in cascades {
             let is_own = self.is_own_event(plan.codec.table.oid, event);
             let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
-            if plan.codec.table.partitioned.is_some() {
-                heard.tables = heard.changed_tables(&changed);
-            } else {
-                heard.after = changed;
-                heard.after_rows().await?;
-            }
-            if is_named && !is_own {
+            heard.after = changed;
+            heard.after_rows().await?;
+            if !is_own {
                 heard.triggers_of_event(TriggerTiming::After, event).await?;
             }
         }
@@ -136,39 +161,13 @@ impl Change<'_, '_> {
         cascades: &mut Vec<Cascade>,
     ) -> Result<()> {
         let (reference, named) = (&*task.reference, &task.reference.child.table);
-        let whole = self.rule(named, named.owner, rules).await?;
-        let set = self.new_values(task, &whole.owner)?;
+        let rule = self.rule(named, rules).await?;
+        let set = self.new_values(task, &rule.owner)?;
         let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
-        let of_whole = self.cascade(&whole, event, true, cascades).await?;
-        if named.partitioned.is_none() {
-            let (replaced, changed) =
-                self.change_children(reference.referencing(), &whole, key, set.as_deref()).await?;
-            of_whole.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
-            push_tasks(tasks, &whole.plan, replaced);
-            return Ok(());
-        }
-        let values: Vec<&Datum> = key.iter().collect();
-        for table in referencing_leaves(reference, &values, self.cx).await? {
-            let leaf = Leaf::new(&self.plan.catalog, reference.referencing(), table)?;
-            let rule = self.rule(&leaf.codec.table, named.owner, rules).await?;
-            let columns = ColumnMap::between(named, &leaf.codec.table)?;
-            let mut set = self.new_values(task, &whole.owner)?;
-            for (column, _) in set.iter_mut().flatten() {
-                *column = columns.position(*column).ok_or_else(SqlError::schema_changed)?;
-            }
-            let (replaced, changed) = self.change_children(leaf.side(), &rule, key, set.as_deref()).await?;
-            if let Some(at) = of_whole {
-                let up = |row: &Option<Vec<Datum>>| row.as_deref().map(|row| columns.up(row));
-                cascades[at]
-                    .changed
-                    .extend(changed.iter().map(|(event, old, new)| (*event, up(old), up(new))));
-            }
-            if !changed.is_empty() {
-                let cascade = self.cascade(&rule, event, false, cascades).await?;
-                cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
-            }
-            push_tasks(tasks, &rule.plan, replaced);
-        }
+        let cascade = self.cascade(&rule, event, cascades).await?;
+        let (replaced, changed) = self.change_children(reference, &rule, key, set.as_deref()).await?;
+        cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
+        tasks.extend(replaced.into_iter().rev());
         Ok(())
     }
 
@@ -197,7 +196,6 @@ impl Change<'_, '_> {
         &mut self,
         rule: &Rule,
         event: TriggerEvent,
-        is_named: bool,
         all: &mut Vec<Cascade>,
     ) -> Result<Option<usize>> {
         let table = rule.plan.codec.table.oid;
@@ -210,24 +208,24 @@ impl Change<'_, '_> {
         if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
             return Ok(Some(known));
         }
-        if is_named && !is_own {
+        if !is_own {
             let mut cx = self.cx.with_info(&rule.owner);
             Change::new(self.plan, &rule.plan, self.eval, &mut cx)
                 .triggers_of_event(TriggerTiming::Before, event)
                 .await?;
         }
-        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![], is_named });
+        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
         Ok(Some(all.len() - 1))
     }
 
     /// The rule of a referencing table, whose descriptor is held from now on.
-    async fn rule(&mut self, child: &TableDescriptor, owner: Oid, rules: &mut Rules) -> Result<Rule> {
+    async fn rule(&mut self, child: &TableDescriptor, rules: &mut Rules) -> Result<Rule> {
         let table = child.oid;
         if let Some(rule) = rules.get(&table) {
             return Ok(rule.clone());
         }
         let catalog = self.plan.catalog.clone();
-        let owner = self.cx.info.acting_as(&catalog, owner, Behalf::Owner);
+        let owner = self.cx.info.acting_as(&catalog, child.owner, Behalf::Owner);
         let cx = PlanContext { catalog, info: Arc::new(owner) };
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
         // As any change of the table: who must know all of its writers finds this one.
@@ -261,36 +259,57 @@ impl Change<'_, '_> {
     /// who runs the statement hears of it: AFTER triggers run for him.
     async fn change_children(
         &mut self,
-        side: Side<'_>,
+        reference: &ForeignKeyPlan,
         rule: &Rule,
         key: &[Datum],
         set: Option<&[(usize, Compiled)]>,
-    ) -> Result<(Vec<Replaced>, Vec<Changed>)> {
-        let Some(read) = referring(side, key, &self.plan.catalog)? else { return Ok((vec![], vec![])) };
-        keep_out_new(side, key, self.cx)?;
+    ) -> Result<(Vec<Task>, Vec<Changed>)> {
         let call = CallContext::new(&rule.owner, &self.plan.catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
         change.sees_latest = true;
         std::mem::swap(&mut change.held, &mut self.held);
-        match set {
-            None => change.delete(&TargetRows::Table(read)).await?,
-            Some(set) => change.update(&TargetRows::Table(read), set, &[]).await?,
+        if rule.plan.family.is_none() {
+            change.change_side(reference.referencing(), key, set).await?;
+        } else {
+            for table in referencing_leaves(reference, &key.iter().collect::<Vec<_>>(), change.cx).await? {
+                let leaf = Leaf::new(change.eval.call.catalog, reference.referencing(), table)?;
+                change.enter_table(table).await?;
+                Box::pin(change.change_side(leaf.side(), key, set)).await?;
+            }
         }
         let Change { referenced, missing, after, held, .. } = change;
         self.missing.extend(missing);
         self.held = held;
         Ok((referenced, after))
     }
+
+    /// The same in the table in hand, which stores rows.
+    async fn change_side(
+        &mut self,
+        side: Side<'_>,
+        key: &[Datum],
+        set: Option<&[(usize, Compiled)]>,
+    ) -> Result<()> {
+        let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
+        keep_out_new(side, key, self.cx)?;
+        match set {
+            None => self.delete(&TargetRows::Table(read)).await,
+            Some(set) => self.update(&TargetRows::Table(read), set, &[]).await,
+        }
+    }
 }
 
-/// The tasks of some changed rows on top of the stack, the first one uppermost.
-fn push_tasks(tasks: &mut Vec<Task>, modify: &ModifyPlan, rows: Vec<Replaced>) {
-    for row in rows.into_iter().rev() {
-        let row = Arc::new(row);
-        let of_row = modify.referenced_by.iter().rev();
-        tasks.extend(of_row.map(|reference| Task { reference: reference.clone(), row: row.clone() }));
-    }
+/// A key to a partitioned table between the target and the partition cannot tell an update from a deletion.
+fn moves_below_key(catalog: &CatalogSnapshot, referenced: Oid, target: &TableDescriptor) -> SqlError {
+    let name = catalog.table(referenced).map_or("", |table| &table.name);
+    let message = "cannot move tuple across partitions when a non-root ancestor of the source partition is directly referenced in a foreign key";
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+        .with_detail(format!(
+            "A foreign key points to ancestor \"{name}\" but not the root ancestor \"{}\".",
+            target.name
+        ))
+        .with_hint(format!("Consider defining the foreign key on table \"{}\".", target.name))
 }
 
 fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Compiled)>> {

@@ -50,23 +50,69 @@ impl Change<'_, '_> {
                     return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
                 }
             }
+            if let (Event::Insert, Some(row)) = (event, &row) {
+                self.refuse_moved(&trigger.trigger, row)?;
+            }
         }
         Ok(Some(row.unwrap_or_default()))
     }
 
-    /// Keeps what AFTER ROW triggers want to see.
+    /// A trigger of a partitioned table runs when the partition is chosen: the row has to stay there.
+    fn refuse_moved(&self, trigger: &Trigger, row: &[Datum]) -> Result<()> {
+        if self.member.is_none()
+            || trigger.parent == Oid::NONE
+            || self.modify.belonging.holds(&self.eval, row)?
+        {
+            return Ok(());
+        }
+        let table = &self.modify.codec.table;
+        let schema = schema_name(self.eval.call.catalog, table.schema);
+        let message = "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported";
+        Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(format!(
+            "Before executing trigger \"{}\", the row was to be in partition \"{schema}.{}\".",
+            trigger.name, table.name
+        )))
+    }
+
+    /// Keeps what AFTER triggers want to see.
     pub(super) fn keep_for_triggers(
         &mut self,
         event: Event,
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
     ) -> Result<()> {
-        if !self.firing(Timing::After, true, event).is_empty() || self.shows_tables(event) {
-            for row in [old, new].into_iter().flatten() {
-                self.held.add(&self.cx.node.engine, row)?;
-            }
-            self.after.push((event, old.map(<[_]>::to_vec), new.map(<[_]>::to_vec)));
+        self.keep_for_row_triggers(event, old, new)?;
+        if !self.shows_tables(event) {
+            return Ok(());
         }
+        let [old, new] = [old, new].map(|row| row.map(|row| self.written().as_named(row).into_owned()));
+        self.keep_for_tables(Changed { event, old, new, hearer: Hearer::Tables })
+    }
+
+    /// The same for the triggers of rows alone.
+    pub(super) fn keep_for_row_triggers(
+        &mut self,
+        event: Event,
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> Result<()> {
+        if self.firing(Timing::After, true, event).is_empty() {
+            return Ok(());
+        }
+        let hearer = Hearer::Rows(self.member.map(|member| member.plan.codec.table.oid));
+        self.keep(Changed { event, old: old.map(<[_]>::to_vec), new: new.map(<[_]>::to_vec), hearer })
+    }
+
+    /// The same for transition tables alone.
+    pub(super) fn keep_for_tables(&mut self, changed: Changed) -> Result<()> {
+        if self.shows_tables(changed.event) { self.keep(changed) } else { Ok(()) }
+    }
+
+    fn keep(&mut self, changed: Changed) -> Result<()> {
+        for row in [&changed.old, &changed.new].into_iter().flatten() {
+            self.held.add(&self.cx.node.engine, row)?;
+        }
+        self.after.push(changed);
         Ok(())
     }
 
@@ -74,7 +120,12 @@ impl Change<'_, '_> {
     pub(super) async fn after_rows(&mut self) -> Result<()> {
         let changed = std::mem::take(&mut self.after);
         self.tables = self.changed_tables(&changed);
-        for (event, old, new) in changed {
+        for Changed { event, old, new, hearer } in changed {
+            match hearer {
+                Hearer::Tables => continue,
+                Hearer::Rows(None) => self.leave(),
+                Hearer::Rows(Some(member)) => Box::pin(self.enter_table(member)).await?,
+            }
             for trigger in self.firing(Timing::After, true, event) {
                 let constraint = trigger.trigger.constraint.as_ref();
                 let constraints = &self.cx.txn.constraints;
@@ -89,6 +140,7 @@ impl Change<'_, '_> {
                 }
             }
         }
+        self.leave();
         Ok(())
     }
 
@@ -98,19 +150,20 @@ impl Change<'_, '_> {
             let trigger = &plan.trigger;
             trigger.events.contains(&event) && (trigger.old_table.is_some() || trigger.new_table.is_some())
         };
-        self.modify.triggers.iter().any(shows)
+        self.statement.triggers.iter().any(shows)
     }
 
     /// The rows before and after, for triggers that want to see all of them.
-    pub(super) fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
-        let codec = &self.modify.codec;
+    fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
+        let codec = &self.statement.codec;
         let row = |row: &Vec<Datum>| record(codec, Some(row)).value();
         let table =
             |rows: Vec<Datum>| Datum::Array(Arc::new(ArrayValue::of(row_type(codec.table.oid), rows)));
         let of_event = |event: Event| {
-            let rows = || changed.iter().filter(move |(of, ..)| *of == event);
-            let old = rows().filter_map(|(_, old, _)| old.as_ref()).map(row).collect();
-            let new = rows().filter_map(|(.., new)| new.as_ref()).map(row).collect();
+            let rows =
+                || changed.iter().filter(move |row| row.event == event && row.hearer == Hearer::Tables);
+            let old = rows().filter_map(|row| row.old.as_ref()).map(row).collect();
+            let new = rows().filter_map(|row| row.new.as_ref()).map(row).collect();
             ChangedTable { event, old: table(old), new: table(new) }
         };
         let events = [Event::Insert, Event::Update, Event::Delete];
@@ -170,7 +223,7 @@ impl Change<'_, '_> {
             trigger.timing == timing
                 && trigger.each_row == each_row
                 && trigger.events.contains(&event)
-                && (event != Event::Update || columns.is_empty() || self.modify.sets_any(columns))
+                && (event != Event::Update || columns.is_empty() || self.sets_any(columns))
         };
         self.modify.triggers.iter().filter(fires).cloned().collect()
     }
@@ -194,7 +247,7 @@ impl Change<'_, '_> {
         if !self.concerns(plan, old, new)? {
             return Ok(Returned::Record(record(codec, new.or(old))));
         }
-        let mut variables = variables(&plan.trigger, codec, &self.plan.catalog, event, old, new);
+        let mut variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);
         let array = TypeRef::of(row_array(codec.table.oid));
         if let Some(tables) = self.tables.iter().find(|tables| tables.event == event) {
             let named = [(&plan.trigger.old_table, &tables.old), (&plan.trigger.new_table, &tables.new)];
@@ -365,4 +418,25 @@ async fn run(plan: &TriggerPlan, variables: Variables, cx: &mut ExecContext<'_>)
 }
 
 /// A changed row for AFTER triggers: what happened, before, after.
-pub(super) type Changed = (Event, Option<Vec<Datum>>, Option<Vec<Datum>>);
+pub(super) struct Changed {
+    event: Event,
+    old: Option<Vec<Datum>>,
+    new: Option<Vec<Datum>>,
+    hearer: Hearer,
+}
+
+/// Whom a changed row is kept for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hearer {
+    /// The triggers of rows: those of a member of the target's family, or else the target's.
+    Rows(Option<Oid>),
+    /// The transition tables of the target, whose columns the row has.
+    Tables,
+}
+
+impl Changed {
+    /// A row that has gone to another partition, for transition tables.
+    pub(super) fn moved(old: Vec<Datum>, new: Vec<Datum>) -> Changed {
+        Changed { event: Event::Update, old: Some(old), new: Some(new), hearer: Hearer::Tables }
+    }
+}

@@ -10,7 +10,7 @@ use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
     ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, GivenSlot,
-    JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMAX, XMIN, rewrite,
+    JoinKind, Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
 };
 use crate::plan::BatchPlan;
 use crate::plan::select::is_scalar;
@@ -144,9 +144,9 @@ impl Elsewhere {
     }
 }
 
-/// Whether this is the target's `xmax`: the transaction that holds the row, 0 for a new one.
-pub(super) fn is_xmax(column: &Expr) -> bool {
-    matches!(&column.kind, ExprKind::Column(c) if (c.range, c.column) == (TARGET, XMAX))
+/// Whether this is the target's system column of that number.
+pub(super) fn is_system(column: &Expr, number: i16) -> bool {
+    matches!(&column.kind, ExprKind::Column(c) if (c.range, c.column) == (TARGET, number))
 }
 
 /// Expressions of a modification with whole rows and joins' columns written out.
@@ -164,7 +164,7 @@ pub(super) fn expanded(modify: &Modify, exprs: Vec<Expr>) -> Result<Vec<Expr>> {
             return Ok(());
         }
         match c.column {
-            TABLE_OID => e.kind = ExprKind::Const(Datum::Oid(table)),
+            TABLE_OID if !super::family::reaches_below(modify) => e.kind = ExprKind::Const(Datum::Oid(table)),
             // A new version is this transaction's.
             XMIN if !matches!(modify.kind, ModifyKind::Delete) => *e = own_xid(),
             _ => {}

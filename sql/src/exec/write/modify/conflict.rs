@@ -23,7 +23,8 @@ impl Change<'_, '_> {
         values: &[Datum],
         on_conflict: &ConflictPlan,
     ) -> Result<Option<(Key, Vec<Datum>)>> {
-        let handles = |index: Oid| on_conflict.arbiter.is_none_or(|arbiter| arbiter == index);
+        let arbiter = on_conflict.arbiter.map(|arbiter| self.arbiter_here(arbiter)).transpose()?;
+        let handles = |index: Oid| arbiter.is_none_or(|arbiter| arbiter == index);
         let codec = &self.modify.codec;
         let examined = codec.indexes.iter().filter(|index| handles(index.oid));
         if let Some(index) = examined.clone().find(|index| index.deferral.is_deferrable()) {
@@ -50,6 +51,15 @@ impl Change<'_, '_> {
             }
         }
         Ok(None)
+    }
+
+    /// The index that stands for one of the target's in the table in hand.
+    fn arbiter_here(&self, arbiter: Oid) -> Result<Oid> {
+        if self.member.is_none() {
+            return Ok(arbiter);
+        }
+        let own = self.eval.call.catalog.index_within(arbiter, self.codec().table.oid);
+        own.map(|own| own.oid).ok_or_else(|| SqlError::internal("a partition without the arbiter index"))
     }
 
     /// The row that has a unique key, locked. If there is none the key is locked, for the new row.
@@ -95,7 +105,7 @@ impl Change<'_, '_> {
                 "Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",
             ));
         }
-        let both: Vec<Datum> = existing.iter().chain(proposed).cloned().collect();
+        let both = [self.as_named(&existing), self.as_named(proposed)].concat();
         if let Some(filter) = filter
             && !matches!(self.row_values(filter, &both).await?[..], [Datum::Bool(true)])
         {
@@ -104,7 +114,7 @@ impl Change<'_, '_> {
         self.check_row(CheckedRow::Conflicting, &existing).await?;
         let mut values = existing.clone();
         for (column, value) in columns.iter().zip(self.row_values(set, &both).await?) {
-            values[*column] = value;
+            values[self.place_of(*column)?] = value;
         }
         let xmax = self.xmax(SOME_TRANSACTION);
         self.replace(&key, &existing, values, &xmax).await

@@ -4,6 +4,7 @@ use super::Change;
 use crate::Result;
 use crate::exec::access::ExecContext;
 use crate::exec::access::deferred::keys::Missing;
+use crate::exec::write::Router;
 use crate::exec::write::trigger::Changed;
 use crate::expr::EvalContext;
 use crate::plan::{ModifyPlan, Plan};
@@ -19,6 +20,7 @@ pub(crate) struct CopiedRows {
     missing: Vec<Missing>,
     after: Vec<Changed>,
     held: HeldRows,
+    router: Router,
     since: Option<(u64, usize)>,
 }
 
@@ -63,6 +65,7 @@ impl CopiedRows {
         change.missing = std::mem::take(&mut self.missing);
         change.after = std::mem::take(&mut self.after);
         change.held = std::mem::take(&mut self.held);
+        change.router = std::mem::take(&mut self.router);
         if !std::mem::replace(&mut self.has_begun, true) {
             change.statement_triggers(TriggerTiming::Before).await?;
         }
@@ -70,7 +73,8 @@ impl CopiedRows {
     }
 
     fn put_down(&mut self, change: Change<'_, '_>) {
-        let Change { affected, missing, after, held, .. } = change;
+        let Change { affected, missing, after, held, router, .. } = change;
+        self.router = router;
         (self.affected, self.missing, self.after, self.held) = (affected, missing, after, held);
     }
 }

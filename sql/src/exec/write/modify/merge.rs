@@ -16,10 +16,13 @@ impl Change<'_, '_> {
                 if self.wrote(&key) {
                     return Err(second_time());
                 }
-                if let Some(step) = self.step_for(steps, true, &row).await? {
+                self.enter_holder(&key).await?;
+                let named = self.as_named(&row);
+                if let Some(step) = self.step_for(steps, true, &named).await? {
                     self.merge_matched(step, &key, &row).await?;
                 }
             }
+            self.leave();
             for row in unmatched {
                 if let Some(step) = self.step_for(steps, false, &row).await?
                     && let MergeStepAction::Insert { columns, values } = &step.action
@@ -63,8 +66,9 @@ impl Change<'_, '_> {
             MergeStepAction::Update { columns, values } => {
                 self.check_row(CheckedRow::MatchedToUpdate, old).await?;
                 let mut new = old.to_vec();
-                for (column, value) in columns.iter().zip(self.row_values(values, row).await?) {
-                    new[*column] = value;
+                let named = self.as_named(row);
+                for (column, value) in columns.iter().zip(self.row_values(values, &named).await?) {
+                    new[self.place_of(*column)?] = value;
                 }
                 self.replace(key, old, new, elsewhere).await
             }

@@ -10,12 +10,12 @@ use crate::{Result, SqlError, SqlState};
 impl Change<'_, '_> {
     /// Whether a view wants to see each row when it has been written.
     pub(super) fn checks_written(&self) -> bool {
-        self.modify.row_checks.iter().any(|check| check.row == CheckedRow::Written)
+        self.statement.row_checks.iter().any(|check| check.row == CheckedRow::Written)
     }
 
     /// As `check_row`, for a row whose generated columns have no values yet.
     pub(super) async fn check_new_row(&mut self, row: CheckedRow, values: &mut [Datum]) -> Result<()> {
-        if self.modify.row_checks.is_empty() {
+        if self.statement.row_checks.is_empty() {
             return Ok(());
         }
         for (column, expr) in &self.modify.generated {
@@ -26,9 +26,10 @@ impl Change<'_, '_> {
 
     /// Fails unless the row meets all checks of its kind; null does not count as met.
     pub(super) async fn check_row(&mut self, row: CheckedRow, values: &[Datum]) -> Result<()> {
-        let modify = self.modify;
+        let modify = self.statement;
         for check in modify.row_checks.iter().filter(|check| check.row == row) {
-            let answer = Box::pin(self.row_values(&check.condition, values)).await?;
+            let named = self.written().as_named(values);
+            let answer = Box::pin(self.row_values(&check.condition, &named)).await?;
             if !matches!(answer[..], [Datum::Bool(true)]) {
                 return Err(self.refused(check, values));
             }
@@ -42,13 +43,13 @@ impl Change<'_, '_> {
             CheckedRow::Written => {
                 let message = format!("new row violates check option for view{name}");
                 let error = SqlError::new(SqlState::WITH_CHECK_OPTION_VIOLATION, message);
-                return with_row(error, self.modify, &self.eval, values);
+                return with_row(error, self.written(), &self.eval, values);
             }
             CheckedRow::Inserted | CheckedRow::Updated => ("new", ""),
             CheckedRow::Conflicting => ("new", " (USING expression)"),
             CheckedRow::MatchedToUpdate | CheckedRow::MatchedToDelete => ("target", " (USING expression)"),
         };
-        let table = &self.codec().table.name;
+        let table = &self.statement.codec.table.name;
         let message =
             format!("{row} row violates row-level security policy{name}{part} for table \"{table}\"");
         SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)

@@ -10,7 +10,7 @@ use crate::ir::GivenSlot;
 use crate::plan::{Access, TableRead, TargetQuery, TargetRows};
 use crate::table::system_value;
 use crate::types::Datum;
-use crate::{Result, SqlError, txn_error};
+use crate::{Oid, Result, SqlError, txn_error};
 use txn::{Key, Locked, Lookup, ReadView, WaitPolicy};
 
 /// The rows to change: each with its values, then what the query found with it elsewhere.
@@ -22,6 +22,8 @@ pub(super) enum Targets {
         state: Box<BatchState>,
         ended: bool,
     },
+    /// In one member after the other: those that are left, and the one in work.
+    Members(std::vec::IntoIter<Oid>, Option<(Oid, Box<Targets>)>),
 }
 
 type Batch = Vec<(Key, Vec<Datum>)>;
@@ -30,6 +32,9 @@ impl Targets {
     pub(super) async fn open(change: &mut Change<'_, '_>, rows: &TargetRows) -> Result<Targets> {
         let read = match rows {
             TargetRows::Table(read) => read,
+            TargetRows::Members(_) => {
+                return Ok(Targets::Members(std::mem::take(&mut change.to_search).into_iter(), None));
+            }
             TargetRows::Query(_) => {
                 // A join may find a row several times: only its first match counts.
                 change.once = true;
@@ -37,12 +42,17 @@ impl Targets {
                 return Ok(Targets::Query { state, ended: false });
             }
         };
+        Targets::of_read(change, read).await
+    }
+
+    async fn of_read(change: &mut Change<'_, '_>, read: &TableRead) -> Result<Targets> {
         if let Access::Key(bounds) = &read.access {
             return Ok(Targets::Key(whole_key(&read.codec, bounds, &change.eval)?));
         }
         if let Access::Current(cursor) = &read.access {
-            let table = &read.codec.table;
-            return Ok(Targets::Key(Some(change.cx.info.locks.identity.current_row(cursor, table)?)));
+            let key = change.cx.info.locks.identity.current_row(cursor, &change.statement.codec.table)?;
+            // A cursor over a family stands in one of its members.
+            return Ok(Targets::Key(Some(key).filter(|key| key.starts_with(read.codec.prefix()))));
         }
         let view = match change.sees_latest {
             true => change.latest_view(),
@@ -63,9 +73,33 @@ impl Targets {
                 let found = change.found(state, query, ended).await?;
                 change.lock_found(query, found).await.map(Some)
             }
+            (Targets::Members(left, in_work), _) => {
+                Box::pin(Targets::next_of_members(change, left, in_work)).await
+            }
             (found, TargetRows::Table(read)) => found.next_read(change, read).await,
             _ => Err(SqlError::internal("targets of another kind than planned")),
         }
+    }
+
+    async fn next_of_members(
+        change: &mut Change<'_, '_>,
+        left: &mut std::vec::IntoIter<Oid>,
+        in_work: &mut Option<(Oid, Box<Targets>)>,
+    ) -> Result<Option<Batch>> {
+        while let Some(table) = in_work.as_ref().map(|(table, _)| *table).or_else(|| left.next()) {
+            change.enter_table(table).await?;
+            let read = change.member.and_then(|member| member.read.as_ref());
+            let (read, _) = read.ok_or_else(|| SqlError::internal("a member without its read"))?;
+            let mut targets = match in_work.take() {
+                Some((_, targets)) => targets,
+                None => Box::new(Targets::of_read(change, read).await?),
+            };
+            if let Some(batch) = targets.next_read(change, read).await? {
+                *in_work = Some((table, targets));
+                return Ok(Some(batch));
+            }
+        }
+        Ok(None)
     }
 
     /// For MERGE: source rows without a row of the target, and those with one, locked.
@@ -88,7 +122,9 @@ impl Targets {
 
     async fn next_read(&mut self, change: &mut Change<'_, '_>, read: &TableRead) -> Result<Option<Batch>> {
         match self {
-            Targets::Query { .. } => Err(SqlError::internal("targets of another kind than planned")),
+            Targets::Query { .. } | Targets::Members(..) => {
+                Err(SqlError::internal("targets of another kind than planned"))
+            }
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
                 // A row that the snapshot does not have is no target, and is not waited for.
@@ -216,7 +252,7 @@ impl Change<'_, '_> {
     /// Locks rows that a query found: key, columns, what came from elsewhere. A row that changed since
     /// the snapshot is looked for again, in its newest version.
     async fn lock_found(&mut self, query: &TargetQuery, found: Vec<Vec<Datum>>) -> Result<Batch> {
-        if self.modify.is_instead() {
+        if self.statement.is_instead() {
             // The rows of a view have no keys to lock.
             return Ok(found.iter().map(|row| (Key::default(), self.whole(row))).collect());
         }
@@ -225,21 +261,23 @@ impl Change<'_, '_> {
             // An outer join may find no row of the target.
             let Some(Datum::Bytes(key)) = row.first() else { continue };
             let key = Key::copy_from_slice(key);
+            self.enter_holder(&key).await?;
             let locked = self.lock_seen(&key).await?;
             if !locked.changed_since_snapshot {
-                kept.push((key, self.whole(&row)));
+                let stored = self.beyond_target(&key).await?;
+                kept.push((key, self.as_stored(&row, stored)));
                 continue;
             }
             let Some((key, values)) = self.newest_of(key, locked).await? else { continue };
-            let live = self.codec().table.live_columns();
-            let mut target: Vec<Datum> = live.map(|c| values[c.number as usize - 1].clone()).collect();
+            let (named, live) = (self.as_named(&values), self.statement.codec.live_columns());
+            let mut target: Vec<Datum> = live.iter().map(|at| named[*at].clone()).collect();
             for number in &query.system {
                 target.push(self.system_column(*number, &key).await?);
             }
             let mut given = self.given.clone();
             given.set(GivenSlot::Target, vec![target]);
             if let Some(row) = self.query_rows(&query.recheck, given).await?.first() {
-                kept.push((key, self.whole(row)));
+                kept.push((key, self.as_stored(row, Some(values))));
             }
         }
         Ok(kept)
@@ -252,9 +290,31 @@ impl Change<'_, '_> {
         system_value(self.codec(), number, key, writer)
     }
 
-    /// A found row as its table's row, dropped columns included, then what came with it.
+    /// The row of a key, if the table in hand has columns that the target lacks: no query shows these.
+    async fn beyond_target(&mut self, key: &Key) -> Result<Option<Vec<Datum>>> {
+        if self.codec().live_columns().len() == self.statement.codec.live_columns().len() {
+            return Ok(None);
+        }
+        let view = self.cx.txn.view(self.cx.node);
+        let row = Box::pin(lookup(&view, key)).await?;
+        self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
+            .map(Some)
+    }
+
+    /// A found row as one of the table in hand, over its `stored` values; then what came with it.
+    fn as_stored(&self, found: &[Datum], stored: Option<Vec<Datum>>) -> Vec<Datum> {
+        let mut row = self.whole(found);
+        let Some(member) = self.member.filter(|member| !member.columns.is_same()) else { return row };
+        let elsewhere = row.split_off(self.statement.codec.width());
+        let mut own = stored.unwrap_or_else(|| vec![Datum::Null; self.codec().width()]);
+        member.columns.set(row, &mut own);
+        own.extend(elsewhere);
+        own
+    }
+
+    /// A found row as one of the target, dropped columns included, then what came with it.
     fn whole(&self, found: &[Datum]) -> Vec<Datum> {
-        let codec = self.codec();
+        let codec = &self.statement.codec;
         let mut values = vec![Datum::Null; codec.width()];
         let (own, elsewhere) = found[1..].split_at(codec.table.live_columns().count());
         for (column, value) in codec.table.live_columns().zip(own) {

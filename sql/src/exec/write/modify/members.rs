@@ -1,0 +1,156 @@
+//! Changes of a family: the statement goes from member to member, and rows from partition to partition.
+//!
+//! While it is in a member, `Change::modify` is that one's plan and rows have its columns. What the statement itself says
+//! (SET, RETURNING, policies, transition tables) sees them as rows of the table that it names.
+
+use super::Change;
+use crate::exec::access::RowChange;
+use crate::exec::write::constraint::{self, Written};
+use crate::exec::write::trigger::Changed;
+use crate::ir::CheckedRow;
+use crate::plan::{Member, ModifyAction};
+use crate::types::Datum;
+use crate::words::TriggerEvent;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::borrow::Cow;
+use txn::Key;
+
+impl<'e> Change<'e, '_> {
+    pub(in crate::exec::write) fn enter(&mut self, member: &'e Member) {
+        (self.modify, self.member) = (&member.plan, Some(member));
+    }
+
+    /// Back to the table that the statement names.
+    pub(in crate::exec::write) fn leave(&mut self) {
+        (self.modify, self.member) = (self.statement, None);
+    }
+
+    /// Enters a member by its OID.
+    pub(in crate::exec::write) async fn enter_table(&mut self, table: Oid) -> Result<()> {
+        if self.member.is_none() || self.modify.codec.table.oid != table {
+            let member = self.router.member(self.statement, table, self.cx).await?;
+            self.enter(member);
+        }
+        Ok(())
+    }
+
+    /// Enters the member that stores a row, if the statement changes a family.
+    pub(super) async fn enter_holder(&mut self, key: &Key) -> Result<()> {
+        let Some(family) = &self.statement.family else { return Ok(()) };
+        if self.member.is_some() && key.starts_with(self.codec().prefix()) {
+            return Ok(());
+        }
+        let table = family.roster.holder(key).ok_or_else(|| SqlError::internal("a row of another family"))?;
+        Box::pin(self.enter_table(table)).await
+    }
+
+    /// Enters the partition that takes a row of the target; the row as that one has it.
+    pub(super) async fn enter_partition(&mut self, row: Vec<Datum>) -> Result<Vec<Datum>> {
+        let member = self.router.route(self.statement, &mut self.eval, &row, self.cx).await?;
+        self.enter(member);
+        Ok(member.columns.down(row))
+    }
+
+    /// The members in which the statement may find rows.
+    pub(super) fn searched(&self) -> Result<Vec<Oid>> {
+        let pruning = self.statement.family.as_ref().and_then(|family| family.pruning.as_ref());
+        pruning.map_or(Ok(vec![]), |pruning| pruning.members(&self.eval))
+    }
+
+    /// Holds them before anything has happened: if one has changed, the statement can still be planned again.
+    pub(super) async fn hold_searched(&mut self) -> Result<()> {
+        self.to_search = self.searched()?;
+        for at in 0..self.to_search.len() {
+            self.router.member(self.statement, self.to_search[at], self.cx).await?;
+        }
+        Ok(())
+    }
+
+    pub(in crate::exec::write) fn written(&self) -> Written<'e> {
+        Written { statement: self.statement, member: self.member }
+    }
+
+    /// A stored row, and what came with it from elsewhere, for the statement's expressions.
+    pub(super) fn as_named<'r>(&self, row: &'r [Datum]) -> Cow<'r, [Datum]> {
+        match self.written().as_named(row) {
+            Cow::Owned(mut named) => {
+                named.extend_from_slice(&row[self.codec().width()..]);
+                Cow::Owned(named)
+            }
+            same => same,
+        }
+    }
+
+    /// Where a column of the target stands in the rows of the table in hand.
+    pub(super) fn place_of(&self, column: usize) -> Result<usize> {
+        let Some(member) = self.member else { return Ok(column) };
+        member.columns.position(column).ok_or_else(|| SqlError::internal("a value for a dropped column"))
+    }
+
+    /// Whether an UPDATE gives a value to one of these columns of the table in hand.
+    pub(in crate::exec::write) fn sets_any(&self, columns: &[i16]) -> bool {
+        let Some(member) = self.member else { return self.statement.sets_any(columns) };
+        let positions: Vec<usize> = columns.iter().map(|number| *number as usize - 1).collect();
+        let above = member.columns.above(&positions).into_iter().map(|at| at as i16 + 1);
+        self.statement.sets_any(&above.collect::<Vec<_>>())
+    }
+
+    /// A changed row that no longer belongs to its partition goes to the one where it does. To the triggers of rows that is
+    /// a DELETE and an INSERT; to those of statements, and to foreign keys that lead to the target, an UPDATE.
+    pub(super) async fn move_row(
+        &mut self,
+        key: &Key,
+        old: &[Datum],
+        values: Vec<Datum>,
+        elsewhere: &[Datum],
+    ) -> Result<()> {
+        let source = self.source_of_move(&values)?;
+        if !self.modify.triggers.is_empty() {
+            if self.before_row(TriggerEvent::Delete, Some(old), None).await?.is_none() {
+                return Ok(());
+            }
+            self.check_untouched(key, "updated")?;
+        }
+        self.lock_key_of(key).await?;
+        self.erase(key, old).await?;
+        self.cx.txn.tally.add(&source.plan.codec, self.cx.info, RowChange::Delete);
+        self.keep_for_row_triggers(TriggerEvent::Delete, Some(old), None)?;
+        let values = self.enter_partition(source.columns.up(&values)).await?;
+        let arrived = self.arrive(key, values, elsewhere).await?;
+        if let Some(new) = &arrived {
+            self.keep_for_tables(Changed::moved(source.columns.up(old), new.clone()))?;
+        }
+        self.enter(source);
+        self.left_partition(old, arrived.map(|new| source.columns.down(new)))
+    }
+
+    /// The partition that a row is about to leave, if the statement may move it.
+    fn source_of_move(&self, values: &[Datum]) -> Result<&'e Member> {
+        if matches!(self.statement.action, ModifyAction::Insert { .. }) {
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
+                .with_detail(
+                    "The result tuple would appear in a different partition than the original tuple.",
+                ));
+        }
+        self.member.ok_or_else(|| constraint::partition_violation(self.written(), &self.eval, values))
+    }
+
+    /// Writes the row that has left `from`; what it has become, as a row of the target. `None`: a trigger left it out.
+    async fn arrive(
+        &mut self,
+        from: &Key,
+        values: Vec<Datum>,
+        elsewhere: &[Datum],
+    ) -> Result<Option<Vec<Datum>>> {
+        let Some(values) = self.admit_new(CheckedRow::Updated, values).await? else { return Ok(None) };
+        let row_id = self.new_row_id().await?;
+        let key = Key::from(self.codec().row_key(&values, row_id)?);
+        self.cx.txn.open(self.cx.node).moved(from.clone(), key.clone());
+        self.write_new(&key, &values).await?;
+        self.check_row(CheckedRow::Written, &values).await?;
+        self.check_references(None, &values).await?;
+        self.keep_for_row_triggers(TriggerEvent::Insert, None, Some(&values))?;
+        self.changed(RowChange::Insert, &values, elsewhere).await?;
+        Ok(Some(self.as_named(&values).into_owned()))
+    }
+}
