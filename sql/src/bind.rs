@@ -12,12 +12,13 @@
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
 //! - `select`, `with`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
-//!   fields; `security`: policies.
+//!   fields; `security` and `allowed`: policies.
 //!
 //! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels
 //! up its query stands.
 
 mod aggregate;
+mod allowed;
 mod assign;
 mod call;
 mod coerce;
@@ -74,8 +75,8 @@ pub(crate) use names::function::shown as function_shown;
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
 pub(crate) use security::{bind_policy, names_in_policy, refuse_silence};
-pub(crate) use stored::bind_view_shown;
 pub use stored::{bind_stored, bind_stored_again};
+pub(crate) use stored::{bind_unread, bind_view_shown};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::Layer;
 pub(crate) use user_call::{concrete_function, runs_statements};

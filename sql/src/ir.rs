@@ -470,6 +470,11 @@ pub enum LockWait {
 }
 
 impl Query {
+    /// The table of which it is the rows that policies allow: its only range.
+    pub fn allowed_of(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
+        self.ranges.first().filter(|_| self.secured && self.view.is_none())?.kind.table()
+    }
+
     /// How the query locks the rows of a range.
     pub fn lock_on(&self, range: FromIndex) -> Option<&RowLock> {
         self.locking.iter().find(|lock| lock.range == range)

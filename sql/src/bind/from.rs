@@ -1,12 +1,15 @@
 //! FROM: tables, subqueries, functions and joins.
 
 use super::Binder;
+use super::allowed::add_sample;
 use super::coerce::place;
 use super::scope::{Clause, CteMeaning, Item, ItemColumn};
 use super::select::output_columns;
 use super::stored::Naming;
 use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
-use crate::ir::{Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
+};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{follows_only, join_alias};
 use crate::registry::CastContext;
@@ -75,7 +78,7 @@ impl Binder<'_> {
 
     fn sample(&mut self, item: &FromItem, sample: &ast::TableSample, at: Offset) -> Result<()> {
         let is_table = |level: &super::scope::Level, range: FromIndex| {
-            level.query.ranges[range.0 as usize].kind.table().is_some()
+            level.items.iter().any(|item| item.range == range && item.table.is_some())
         };
         let range = match item {
             FromItem::Range(range) if is_table(self.level(), *range) => *range,
@@ -96,8 +99,7 @@ impl Binder<'_> {
             }
             None => None,
         };
-        self.level().query.samples.push(crate::ir::Sample { range, percent, seed });
-        Ok(())
+        add_sample(&mut self.level().query, crate::ir::Sample { range, percent, seed })
     }
 
     /// The rows that a trigger's function knows by a name.
@@ -149,7 +151,8 @@ impl Binder<'_> {
                 if let Some(query) = self.allowed_rows(&kind, &columns)? {
                     let columns = output_columns(&query);
                     let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
-                    return self.named_range(FromEntry { kind, alias: shown, columns }, None, alias);
+                    let entry = FromEntry { kind, alias: shown, columns };
+                    return self.named_range(entry, Some(descriptor.clone()), alias);
                 }
                 let entry = FromEntry { kind, alias: shown, columns };
                 self.named_range(entry, Some(descriptor.clone()), alias)
@@ -406,6 +409,8 @@ impl Binder<'_> {
             };
             let expr = match kind {
                 JoinKind::Right => right,
+                // Of two equal values, the one that needs no cast.
+                JoinKind::Inner if is_cast(&left) && !is_cast(&right) => right,
                 JoinKind::Full => Expr::new(ExprKind::Coalesce(vec![left, right]), ty),
                 _ => left,
             };
@@ -454,7 +459,8 @@ impl Binder<'_> {
         }
     }
 
-    fn join_range(&mut self, alias: String, columns: Vec<ItemColumn>, named: bool) -> FromIndex {
+    fn join_range(&mut self, alias: String, mut columns: Vec<ItemColumn>, named: bool) -> FromIndex {
+        let as_written = self.as_written;
         let level = self.level();
         let range = FromIndex(level.query.ranges.len() as u32);
         let shown = columns.iter().enumerate().map(|(i, c)| FromColumn {
@@ -466,6 +472,12 @@ impl Binder<'_> {
         let entry =
             FromEntry { kind: FromKind::Join { merged }, alias: alias.clone(), columns: shown.collect() };
         level.query.ranges.push(entry);
+        if as_written {
+            // A text names the join's column, not what that stands for.
+            for (column, shown) in (1..).zip(&mut columns) {
+                shown.expr.kind = ExprKind::Column(ColumnRef { levels_up: 0, range, column });
+            }
+        }
         level.items.push(Item {
             alias,
             range,
@@ -500,6 +512,10 @@ impl Binder<'_> {
             other => other,
         })
     }
+}
+
+fn is_cast(value: &Expr) -> bool {
+    matches!(value.kind, ExprKind::Cast { .. })
 }
 
 pub(super) fn numbered(columns: &[(String, TypeRef)]) -> Vec<FromColumn> {

@@ -31,7 +31,13 @@ impl Binder<'_> {
             ranges.into_iter().try_for_each(|range| lock(query, range, strength, wait))?;
             check_nullable(query)?;
         }
-        Ok(())
+        if clauses.is_empty() {
+            return Ok(());
+        }
+        let mut query = std::mem::take(&mut self.level().query);
+        let restricted = self.keep_to_updatable(&mut query);
+        self.level().query = query;
+        restricted
     }
 
     /// The FROM item that a name after OF means.

@@ -251,6 +251,10 @@ impl Binder<'_> {
 
     /// A column by its unqualified name.
     pub(super) fn column(&mut self, name: &Ident) -> Result<Expr> {
+        self.unqualified(name).map(|column| self.handed_out(column))
+    }
+
+    fn unqualified(&mut self, name: &Ident) -> Result<Expr> {
         let at = offset_of(name.span);
         match (self.find_column(&name.value, at)?, self.variable(&name.value, at)) {
             (Some(found), Some(_)) if self.params.columns_first => return Ok(found),
@@ -326,7 +330,7 @@ impl Binder<'_> {
         let ident = ident.ok_or_else(|| SqlError::internal("a name is empty"))?;
         let at = offset_of(ident.span);
         if let Some((up, item)) = self.find_item(&ident.value) {
-            return Ok(self.whole_row(up, item, at));
+            return Ok(self.handed_out(self.whole_row(up, item, at)));
         }
         let variable = self.variable(&ident.value, at);
         variable.ok_or_else(|| self.missing_from(&ident.value, at))
@@ -372,7 +376,7 @@ impl Binder<'_> {
             (Some(column), None) => Ok(shift(&column.expr, up as u16).with_at(at)),
             (Some(_), Some(_)) => Err(ambiguous(&name.value, at)),
             (None, _) => match system_column(item, &name.value) {
-                Some(expr) => Ok(shift(&expr, up as u16).with_at(at)),
+                Some(expr) => Ok(self.handed_out(shift(&expr, up as u16).with_at(at))),
                 None => Err(self.missing_column(Some(&table.value), &name.value, at)),
             },
         }

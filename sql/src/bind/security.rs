@@ -1,6 +1,6 @@
 //! Row security: the policies of a table as conditions on its rows.
 //!
-//! Who is subject to them reads the table through a query that keeps only the rows they allow; what such a role
+//! Who is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a role
 //! writes is checked against them. Owners and superusers are not, unless the table forces it on its owner.
 
 use super::scope::Clause;
@@ -10,8 +10,7 @@ use super::{BindContext, Binder, ParamTypes, conjuncts_of};
 use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
-    CheckedRow, ColumnRef, ConflictAction, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem,
-    FromKind, Modify, ModifyKind, Query, RowCheck, Target, rewrite,
+    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, Modify, ModifyKind, RowCheck, rewrite,
 };
 use crate::privilege::is_subject;
 use crate::privilege::member::has_rights_of;
@@ -40,6 +39,8 @@ pub(crate) fn names_in_policy(
 ) -> Result<StoredQuery> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = Naming::Noted(RefCell::default());
+    // Nothing is read now, so the policies of other tables are no part of it.
+    binder.role = Oid::BOOTSTRAP_ROLE;
     over_row(binder, table, text).and_then(|(binder, _)| match binder.names {
         Naming::Noted(noted) => Ok(noted.into_inner()),
         _ => Err(SqlError::internal("names not noted")),
@@ -116,21 +117,10 @@ impl Binder<'_> {
     }
 
     /// What existing rows have to meet: all restrictive policies and one permissive.
-    fn visible(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<Expr>> {
+    pub(super) fn visible(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<Expr>> {
         let mut all = self.conditions(table, command, Policy::using)?;
         all.rotate_left(1);
         Ok(all.into_iter().map(|(_, condition)| condition).collect())
-    }
-
-    /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
-    pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
-        let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
-        if self.as_written || !is_subject(self.catalog, self.role, table) {
-            return Ok(None);
-        }
-        refuse_silence(self.catalog, self.session, self.role, table)?;
-        let filter = all_of(self.visible(table, PolicyCommand::Select)?);
-        Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
     }
 
     /// Keeps a modification to the rows that the policies allow, and adds what they ask of the rows that it writes. `view`:
@@ -284,23 +274,6 @@ fn reads_target(expr: &Expr) -> bool {
     found
 }
 
-/// The query of some rows of a table.
-fn some_rows(kind: FromKind, table: &TableDescriptor, columns: &[FromColumn], filter: Expr) -> Query {
-    let range = FromIndex(0);
-    let target = |column: &FromColumn| {
-        let own = ColumnRef { levels_up: 0, range, column: column.number };
-        let expr = Expr::new(ExprKind::Column(own), column.ty);
-        Target { expr, name: column.name.clone(), origin: Some((table.oid, column.number)), junk: false }
-    };
-    Query {
-        ranges: vec![FromEntry { kind, alias: table.name.clone(), columns: columns.to_vec() }],
-        from: vec![FromItem::Range(range)],
-        filter: Some(filter),
-        targets: columns.iter().map(target).collect(),
-        ..Query::default()
-    }
-}
-
 fn truth(value: bool) -> Expr {
     Expr::constant(Datum::Bool(value), TypeRef::of(Oid::BOOL))
 }
@@ -313,7 +286,7 @@ fn one_of(mut conditions: Vec<Expr>) -> Expr {
     }
 }
 
-fn all_of(mut conditions: Vec<Expr>) -> Expr {
+pub(super) fn all_of(mut conditions: Vec<Expr>) -> Expr {
     match conditions.len() {
         0 => truth(true),
         1 => conditions.remove(0),

@@ -35,12 +35,23 @@ pub(super) enum Naming<'a> {
 
 /// Binds the query of a view that is being made; the second part is what the view keeps of it.
 pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
+    let role = cx.session.role;
+    bind_noted(cx, statement, role)
+}
+
+/// The same for a query that does not run now: no policy is a part of it.
+pub(crate) fn bind_unread(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
+    bind_noted(cx, statement, Oid::BOOTSTRAP_ROLE)
+}
+
+fn bind_noted(cx: &mut BindContext<'_>, statement: &Statement, role: Oid) -> Result<(Query, StoredQuery)> {
     let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
     parse::with_deep_stack(statement.nesting, || {
         let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
         binder.names = Naming::Noted(RefCell::default());
+        binder.role = role;
         let Bound::Query(query) = binder.statement(tree)? else {
             return Err(SqlError::not_built("a view of this statement"));
         };

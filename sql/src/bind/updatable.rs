@@ -65,10 +65,12 @@ impl Layer {
         let mut rows = query.ranges[0].kind.clone();
         // The policies that count are those of the change, not those of reading.
         if let FromKind::Subquery { query: allowed, .. } = &rows
-            && allowed.secured
-            && allowed.view.is_none()
+            && allowed.allowed_of().is_some()
         {
             let columns: Vec<Expr> = allowed.targets.iter().map(|target| target.expr.clone()).collect();
+            if let Some(why) = unfit(allowed) {
+                return Ok(Err(why));
+            }
             query.ranges[0].kind = allowed.ranges[0].kind.clone();
             rewrite::query(&mut query, 0, &mut |e, depth| substitute(e, depth, TARGET, &columns))?;
             rows = query.ranges[0].kind.clone();

@@ -1,6 +1,6 @@
 //! CREATE AGGREGATE. An aggregate is a function's descriptor: `routine` alters and drops it.
 
-use super::binding::resolve_type;
+use super::binding::usable_type;
 use super::names::display;
 use super::{function, temporary};
 use crate::bind::{Names, SupportFunction, bind_operator, is_polymorphic};
@@ -99,7 +99,7 @@ impl Reader<'_, '_> {
         let [sfunc, stype, sspace, initcond, finalfunc, extra, modify] =
             OF_MODE.map(|name| format!("{prefix}{name}"));
         let missing = |name: &str| invalid(format!("aggregate {name} must be specified"));
-        let state = resolve_type(self.cx, given.ty(&stype).ok_or_else(|| missing(&stype))?)?.oid;
+        let state = usable_type(self.cx, given.ty(&stype).ok_or_else(|| missing(&stype))?)?.oid;
         let transition = given.object(&sfunc).ok_or_else(|| missing(&sfunc))?;
         let initial = given.text(&initcond).map(str::to_owned);
         self.check_state(state, initial.as_deref())?;

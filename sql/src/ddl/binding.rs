@@ -4,8 +4,10 @@ use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
 use crate::catalog::TableDescriptor;
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr, ExprKind, TABLE_OID};
+use crate::privilege::Object;
 use crate::types::TypeRef;
-use crate::{Result, SqlError, SqlState};
+use crate::words::{ObjectKind, Privileges};
+use crate::{Oid, Result, SqlError, SqlState};
 
 /// Runs `bind` with what binding inside DDL sees; there are no parameters.
 pub(super) fn with_binder<T>(
@@ -24,6 +26,24 @@ pub(super) fn with_binder<T>(
 /// A column type as the catalog of this transaction knows it.
 pub(super) fn resolve_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -> Result<TypeRef> {
     with_binder(cx, |bind_cx| crate::bind::resolve_type(bind_cx, ty))
+}
+
+/// As `resolve_type`, for a type that a new definition is made of.
+pub(super) fn usable_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -> Result<TypeRef> {
+    let ty = resolve_type(cx, ty)?;
+    require_usage(cx, ty.oid).map(|()| ty)
+}
+
+/// 42501 without USAGE on a type of the user, or on the type of an array's elements.
+pub(super) fn require_usage(cx: &ExecContext<'_>, ty: Oid) -> Result<()> {
+    let catalog = cx.txn.catalog().snapshot();
+    let found = catalog.type_descriptor(catalog.user_array_element(ty).unwrap_or(ty));
+    match found.and_then(|found| Some((Object::of(found)?, found.name()))) {
+        Some((object, name)) if object.kind == ObjectKind::Type => {
+            object.require(catalog, cx.info.role, Privileges::USAGE, name)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A type under the collation that its column asks for, if it does.

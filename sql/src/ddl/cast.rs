@@ -1,6 +1,6 @@
 //! CREATE CAST and DROP CAST.
 
-use super::binding::resolve_type;
+use super::binding::{resolve_type, usable_type};
 use super::{change, dependency, drop, names, routine};
 use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
@@ -12,8 +12,8 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 
 pub(super) async fn create(create: &CreateCast, cx: &mut ExecContext<'_>) -> Result<()> {
-    let source = resolve_type(cx, &create.source)?.oid;
-    let target = resolve_type(cx, &create.target)?.oid;
+    let source = usable_type(cx, &create.source)?.oid;
+    let target = usable_type(cx, &create.target)?.oid;
     require_type(source, target, cx)?;
     let method = match &create.method {
         CastBy::InOut => UserCastMethod::InOut,

@@ -1,6 +1,6 @@
 //! CREATE TYPE AS (…), what ALTER TYPE does to its attributes, and who holds values of a row type.
 
-use super::binding::{self, resolve_type};
+use super::binding::{self, usable_type};
 use super::names::{self, fold};
 use super::{alter, change, owner, rename, temporary, typed};
 use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
@@ -38,7 +38,7 @@ fn attribute_of(of: &CompositeDescriptor, attribute: &ColumnDef, cx: &ExecContex
         _ => None,
     });
     let name = fold(&attribute.name);
-    let ty = binding::collated(cx, resolve_type(cx, &attribute.data_type)?, collation)?;
+    let ty = binding::collated(cx, usable_type(cx, &attribute.data_type)?, collation)?;
     refuse_member(cx.txn.catalog().snapshot(), &name, ty, row_type(of.oid))?;
     let number = i16::try_from(of.columns.len() + 1)
         .map_err(|_| SqlError::new(SqlState::TOO_MANY_COLUMNS, "too many columns"))?;
@@ -144,7 +144,7 @@ pub(super) async fn change(
                 }
             },
             AlterAction::SetType { column, ty: new, collation, .. } => {
-                let new = binding::collated(cx, resolve_type(cx, new)?, collation.as_ref())?;
+                let new = binding::collated(cx, usable_type(cx, new)?, collation.as_ref())?;
                 let name = fold(column);
                 attribute(&mut ty, &name)?.ty = new;
                 let catalog = cx.txn.catalog().snapshot();

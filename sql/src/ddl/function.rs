@@ -1,6 +1,6 @@
 //! CREATE FUNCTION and PROCEDURE, DO.
 
-use super::binding::{bind_text, resolve_type, with_binder};
+use super::binding::{bind_text, resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
 use super::{change, routine, stored, temporary};
 use crate::bind::{Names, SupportFunction, support_function};
@@ -222,7 +222,7 @@ fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<Function
     let mut columns: Vec<FunctionColumn> = vec![];
     let mut behind = 0;
     let mut add = |arg: &Argument, mode, behind| {
-        let ty = resolve_type(cx, &arg.ty)?;
+        let ty = usable_type(cx, &arg.ty)?;
         let name = arg.name.as_ref().map_or_else(|| format!("column{}", columns.len() + 1), fold);
         columns.push(FunctionColumn { name, ty, mode, behind });
         Ok::<_, SqlError>(())
@@ -250,7 +250,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
     let wrong = |message: String| SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message);
     let declared = match &create.returns {
         Some(Returned::Void) => Some(TypeRef::of(Oid::VOID)),
-        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(resolve_type(cx, ty)?),
+        Some(Returned::Value(ty) | Returned::SetOf(ty)) => Some(usable_type(cx, ty)?),
         Some(Returned::Table(_)) | None => None,
     };
     let of_columns = match columns {
@@ -267,7 +267,7 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
 }
 
 pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
-    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), resolve_type(cx, &arg.ty)?);
+    let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), usable_type(cx, &arg.ty)?);
     let default = arg.default.as_ref().map(|default| stored::kept_value(cx, default.to_string(), None, ty));
     if let Some(text) = &default {
         bind_text(cx, text, None, ty)?;

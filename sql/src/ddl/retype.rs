@@ -1,7 +1,7 @@
 //! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a successor, which a job fills beside its
 //! readers and writers (`table::successor`, `jobs`). Otherwise, and in a family, the rows are written anew at once.
 
-use super::binding::{self, bind_default, bind_text, resolve_type};
+use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, sequence_of};
 use super::family::{self, Gift, refused};
 use super::row_value::{self, RowValue};
@@ -93,7 +93,7 @@ async fn alter_one(
     (data_type, collation): (&DataType, Option<&ObjectName>),
     using: Option<&str>,
 ) -> Result<bool> {
-    let to = binding::collated(cx, resolve_type(cx, data_type)?, collation)?;
+    let to = binding::collated(cx, usable_type(cx, data_type)?, collation)?;
     let own_row = crate::oid::derived::row_type(table.oid);
     composite::refuse_member(cx.txn.catalog().snapshot(), &table.columns[at].name, to, own_row)?;
     composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;

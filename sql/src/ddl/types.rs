@@ -11,7 +11,7 @@ use crate::expr::EvalContext;
 use crate::parse::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
 use crate::types::EnumValue;
 
-use super::binding::{self, bind_default, resolve_type};
+use super::binding::{self, bind_default, usable_type};
 use crate::bind::Names;
 use crate::registry::extension;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -76,7 +76,7 @@ pub(super) async fn add_at(
 }
 
 pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_>) -> Result<()> {
-    let base = binding::collated(cx, resolve_type(cx, &create.base)?, create.collation.as_ref())?;
+    let base = binding::collated(cx, usable_type(cx, &create.base)?, create.collation.as_ref())?;
     let mut domain = Domain { base, not_null: create.not_null, default: None, checks: vec![] };
     if let Some(default) = &create.default {
         let text = kept_value(cx, default.to_string(), None, base);

@@ -1,9 +1,9 @@
 //! CREATE VIEW, and what ALTER does to views alone: options and defaults.
 
-use super::binding::with_binder;
+use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, respell, stored, temporary};
-use crate::bind::{Layer, Names, TextKind, bind_stored, output_type};
+use crate::bind::{Layer, Names, TextKind, bind_stored, bind_unread, output_type};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
@@ -16,7 +16,7 @@ use sqlparser::ast::{Expr, Ident};
 
 pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Result<()> {
     check_options(&create.options)?;
-    let (query, stored) = bound(cx, &create.query)?;
+    let (query, stored) = kept(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, &create.query))?)?;
     refuse_unchecked(&create.options, &query)?;
     let mut columns =
         columns(&query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
@@ -118,7 +118,11 @@ pub(super) async fn set_default(
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    let (query, mut stored) = with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?;
+    kept(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
+}
+
+fn kept(cx: &ExecContext<'_>, (query, mut stored): (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {
+    query.targets.iter().try_for_each(|target| require_usage(cx, target.expr.ty.oid))?;
     respell::fixed_times(cx, &stored.text, TextKind::Query(&stored)).apply_to_query(&mut stored);
     Ok((query, stored))
 }

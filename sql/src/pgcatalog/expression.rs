@@ -9,6 +9,7 @@
 //! | `{CONDITION text}` | a CHECK, or the WHERE of an index |
 //! | `{EXPR text}` | index expressions |
 
+use super::query::ColumnNames;
 use crate::bind::{
     BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition, without_collation,
 };
@@ -127,7 +128,7 @@ pub(super) fn trigger_condition(
         FromEntry { kind, alias: alias.to_owned(), columns: columns() }
     };
     let query = Query { ranges: vec![range("old"), range("new")], ..Query::default() };
-    let scopes = vec![Scope::Query(&query, vec!["old".to_owned(), "new".to_owned()])];
+    let scopes = vec![Scope::Query(&query, vec!["old".to_owned(), "new".to_owned()], ColumnNames::default())];
     let mut printer = Printer { names, then: &[], scopes, style, out: String::new(), indent: 0 };
     printer.expr(&expr, false);
     printer.out
@@ -194,7 +195,10 @@ pub(crate) fn query_expression(
         _ => None,
     };
     let aliases = || query.ranges.iter().map(|range| range.alias.clone()).collect();
-    let scope = alone.map_or_else(|| Scope::Query(query, aliases()), |table| Scope::Table(table, None));
+    let scope = alone.map_or_else(
+        || Scope::Query(query, aliases(), ColumnNames::default()),
+        |table| Scope::Table(table, None),
+    );
     let mut printer =
         Printer { names, then: &[], scopes: vec![scope], style: Style::Plain, out: String::new(), indent: 0 };
     printer.expr(expr, false);
@@ -242,8 +246,8 @@ pub(super) enum Scope<'a> {
     Value,
     /// Those of one table, behind a name if there is one.
     Table(&'a TableDescriptor, Option<&'a str>),
-    /// Those of a query, with the names that its ranges have in the text.
-    Query(&'a Query, Vec<String>),
+    /// Those of a query, with the names that its ranges and their columns have in the text.
+    Query(&'a Query, Vec<String>, ColumnNames),
 }
 
 impl<'a> Printer<'a> {

@@ -3,15 +3,21 @@
 //! Keywords end at one column: SELECT stands one column behind the query's indent, the words of the
 //! other clauses so that they end where SELECT does. While a query's clauses are written, `indent` is
 //! `CLAUSE` further on: that is where lines inside its expressions begin.
+//!
+//! `columns`: what the columns of FROM are called.
+
+mod columns;
+
+pub(super) use columns::ColumnNames;
 
 use super::expression::{Printer, Scope, Style};
 use crate::Oid;
 use crate::bind::{Names, function_shown, without_collation};
-use crate::catalog::{Descriptor, StoredRelation};
+use crate::catalog::StoredRelation;
 use crate::ir::{
     Aggregate, ColumnRef, Cte, CteBody, Distinct, Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode,
-    FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind, SortKey,
-    Subquery, SubqueryKind, Target, WindowCall, WindowSpec,
+    FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind, SortKey, Subquery,
+    SubqueryKind, Target, WindowCall, WindowSpec,
 };
 use crate::quote::quote_identifier;
 use crate::registry::Registry;
@@ -40,7 +46,7 @@ impl<'a> Printer<'a> {
     /// A query; `columns`: the names of its results where they are not its own.
     fn query(&mut self, query: &'a Query, columns: Option<&[String]>) {
         let names = self.range_names(query);
-        self.scopes.push(Scope::Query(query, names));
+        self.scopes.push(Scope::Query(query, names, ColumnNames::of(query, self.then)));
         let indent = self.indent;
         self.with(&query.ctes);
         match &query.set_op {
@@ -77,7 +83,7 @@ impl<'a> Printer<'a> {
     /// The names of the ranges in the text: one that is taken, here or around, gets a number.
     fn range_names(&self, query: &Query) -> Vec<String> {
         let around = self.scopes.iter().flat_map(|scope| match scope {
-            Scope::Query(_, names) => &names[..],
+            Scope::Query(_, names, _) => &names[..],
             Scope::Table(table, _) => std::slice::from_ref(&table.name),
             Scope::Value => &[],
         });
@@ -131,21 +137,15 @@ impl<'a> Printer<'a> {
                 let name = quote_identifier(&found.name);
                 prefix.map_or_else(|| name.clone(), |prefix| format!("{}.{name}", quote_identifier(prefix)))
             }
-            Some(Scope::Query(query, names)) => {
-                let at = column.range.0 as usize;
-                let Some(range) = query.ranges.get(at) else { return String::new() };
-                let shown = range.columns.iter().find(|c| c.number == column.column);
-                if let FromKind::Join { merged } = &range.kind
-                    && range.alias.is_empty()
-                {
-                    let side = usize::try_from(column.column - 1).ok().and_then(|at| merged.get(at));
-                    return match side.map(|e| &e.kind) {
-                        Some(ExprKind::Column(side)) => self.column(side, level),
-                        _ => shown.map_or_else(String::new, |c| quote_identifier(&c.name)),
-                    };
+            Some(Scope::Query(query, names, columns)) => {
+                let column = columns.resolved(query, column);
+                let shown = columns.name(query, column.range, column.column);
+                if let Some(shown) = shown.filter(|_| columns.is_unnamed(query, column.range)) {
+                    return quote_identifier(shown);
                 }
-                let shown = shown.map(|column| self.column_name(range, column));
-                let name = names.get(at).map_or_else(String::new, |name| quote_identifier(name));
+                let name = names
+                    .get(column.range.0 as usize)
+                    .map_or_else(String::new, |name| quote_identifier(name));
                 match shown {
                     Some(column) => format!("{name}.{}", quote_identifier(column)),
                     None if column.column == 0 => format!("{name}.*"),
@@ -297,43 +297,23 @@ impl<'a> Printer<'a> {
     /// The name that a column gives its result without AS.
     fn own_name(&self, column: &ColumnRef) -> Option<String> {
         let level = (self.scopes.len() - 1).checked_sub(usize::from(column.levels_up))?;
-        let Some(Scope::Query(query, _)) = self.scopes.get(level) else { return None };
-        let range = query.ranges.get(column.range.0 as usize)?;
-        let shown = range.columns.iter().find(|c| c.number == column.column)?;
-        if let FromKind::Join { merged } = &range.kind
-            && range.alias.is_empty()
-            && let Some(ExprKind::Column(side)) =
-                merged.get(usize::try_from(column.column).ok()? - 1).map(|e| &e.kind)
-        {
-            return self.own_name(&ColumnRef { levels_up: column.levels_up, ..*side });
-        }
-        Some(self.column_name(range, shown).to_owned())
+        let Some(Scope::Query(query, _, columns)) = self.scopes.get(level) else { return None };
+        let column = columns.resolved(query, column);
+        columns.name(query, column.range, column.column).map(str::to_owned)
     }
 
-    /// What a column of FROM is called: by its alias, or as its relation calls it today.
-    fn column_name<'c>(&self, range: &'c FromEntry, column: &'c FromColumn) -> &'c str {
-        let Some((relation, today)) = source_column(range, column.number) else { return &column.name };
-        let mut then =
-            self.then.iter().filter(|known| known.oid == relation).flat_map(|known| &known.columns);
-        match then.any(|(number, name)| (*number, name) == (column.number, &column.name)) {
-            true => today,
-            false => &column.name,
+    /// The names of the columns of the innermost query.
+    fn column_names(&self) -> Option<&ColumnNames> {
+        match self.scopes.last() {
+            Some(Scope::Query(_, _, columns)) => Some(columns),
+            _ => None,
         }
     }
 
-    /// Whether the columns have other names than their source gives them. Functions always write theirs.
-    fn renames_columns(&self, range: &FromEntry) -> bool {
-        let mut shown = range.columns.iter();
-        match &range.kind {
-            FromKind::Functions { .. } => true,
-            FromKind::Subquery { query, .. } if query.view.is_none() => {
-                !shown.map(|c| &c.name).eq(visible(query).map(|target| &target.name))
-            }
-            FromKind::Values(_) => shown.enumerate().any(|(at, c)| c.name != format!("column{}", at + 1)),
-            _ => shown.any(|c| {
-                source_column(range, c.number).is_some_and(|(_, today)| self.column_name(range, c) != today)
-            }),
-        }
+    /// The names behind an alias, if the range needs them.
+    fn listed(&self, range: FromIndex) -> Option<String> {
+        let names = self.column_names()?.listed(range)?;
+        Some(format!("({})", names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", ")))
     }
 
     fn from(&mut self, query: &'a Query) {
@@ -353,34 +333,38 @@ impl<'a> Printer<'a> {
         match item {
             FromItem::Range(range) => self.range(query, *range),
             FromItem::Join { kind, left, right, on, range } => {
-                let joined = range.and_then(|range| query.ranges.get(range.0 as usize));
-                let alias = joined.filter(|joined| !joined.alias.is_empty());
+                let join = columns::Join::of(query, *range, on.as_ref());
+                let alias = join.aliased;
                 let paren = self.style == Style::Plain || alias.is_some();
                 self.text(if paren { "(" } else { "" });
                 self.from_item(query, left);
                 self.clause(join_words(*kind, on.is_some()), 4);
-                let nested = self.style == Style::Pretty && matches!(**right, FromItem::Join { .. });
+                let is_bare = matches!(&**right, FromItem::Join { range, on, .. } if columns::Join::of(query, *range, on.as_ref()).aliased.is_none());
+                let nested = self.style == Style::Pretty && is_bare;
                 self.text(if nested { "(" } else { "" });
                 self.from_item(query, right);
                 self.text(if nested { ")" } else { "" });
-                self.condition(*kind, on.as_ref(), joined.filter(|joined| joined.alias.is_empty()));
+                self.condition(query, *kind, on.as_ref(), &join);
                 self.text(if paren { ")" } else { "" });
                 if let Some(alias) = alias {
-                    let name = quote_identifier(&alias.alias);
-                    self.text(&format!(" {name}"));
+                    let (name, listed) =
+                        (self.range_shown(query, alias), self.listed(alias).unwrap_or_default());
+                    self.text(&format!(" {}{listed}", quote_identifier(&name)));
                 }
             }
         }
     }
 
-    /// ON, or USING where the join has merged columns: they stand first in its range, one a comparison.
-    fn condition(&mut self, kind: JoinKind, on: Option<&'a Expr>, merged: Option<&'a FromEntry>) {
-        match (on, merged) {
-            (Some(on), Some(merged)) => {
-                let count = if let ExprKind::And(items) = &on.kind { items.len() } else { 1 };
-                let names: Vec<_> =
-                    merged.columns.iter().take(count).map(|c| quote_identifier(&c.name)).collect();
+    /// ON, or USING where the join has merged columns.
+    fn condition(&mut self, query: &'a Query, kind: JoinKind, on: Option<&'a Expr>, join: &columns::Join) {
+        match (on, join.merged) {
+            (Some(_), Some(merged)) => {
+                let name = |number| self.column_names()?.name(query, merged, number).map(quote_identifier);
+                let names: Vec<String> = (1..).take(join.using.len()).filter_map(name).collect();
                 self.text(&format!(" USING ({})", names.join(", ")));
+                if let Some(alias) = join.using_alias {
+                    self.text(&format!(" AS {}", quote_identifier(&self.range_shown(query, alias))));
+                }
             }
             (Some(on), None) => {
                 self.text(" ON ");
@@ -393,13 +377,17 @@ impl<'a> Printer<'a> {
         }
     }
 
+    fn range_shown(&self, query: &Query, range: FromIndex) -> String {
+        match self.scopes.last() {
+            Some(Scope::Query(_, names, _)) => names.get(range.0 as usize).cloned().unwrap_or_default(),
+            _ => query.ranges[range.0 as usize].alias.clone(),
+        }
+    }
+
     fn range(&mut self, query: &'a Query, index: FromIndex) {
         let at = index.0 as usize;
         let Some(range) = query.ranges.get(at) else { return };
-        let shown = match self.scopes.last() {
-            Some(Scope::Query(_, names)) => names.get(at).cloned().unwrap_or_default(),
-            _ => range.alias.clone(),
-        };
+        let shown = self.range_shown(query, index);
         let own_name = match &range.kind {
             FromKind::Table(table) | FromKind::Family(table) => self.relation(table.oid()),
             FromKind::Virtual(oid) => self.relation(*oid),
@@ -435,16 +423,9 @@ impl<'a> Printer<'a> {
             }
             FromKind::Join { .. } | FromKind::Given(_) => String::new(),
         };
-        let renames_columns = self.renames_columns(range);
-        if renames_columns || shown != own_name {
-            let quoted = quote_identifier(&shown);
-            self.text(&format!(" {quoted}"));
-        }
-        if renames_columns {
-            let name = |column| quote_identifier(self.column_name(range, column));
-            let since = added_columns(range).map(quote_identifier);
-            let names: Vec<String> = range.columns.iter().map(name).chain(since).collect();
-            self.text(&format!("({})", names.join(", ")));
+        let listed = self.listed(index);
+        if listed.is_some() || shown != own_name {
+            self.text(&format!(" {}{}", quote_identifier(&shown), listed.unwrap_or_default()));
         }
     }
 
@@ -461,7 +442,7 @@ impl<'a> Printer<'a> {
         };
         let level = (self.scopes.len() - 1).checked_sub(usize::from(*levels_up))?;
         match self.scopes.get(level)? {
-            Scope::Query(query, _) => query.ctes.get(*index as usize).map(|cte| cte.name.clone()),
+            Scope::Query(query, ..) => query.ctes.get(*index as usize).map(|cte| cte.name.clone()),
             Scope::Table(..) | Scope::Value => None,
         }
     }
@@ -499,7 +480,7 @@ impl<'a> Printer<'a> {
         if !nested {
             self.line("", 0);
         }
-        self.side(&set_op.right, None, nested);
+        self.side(&set_op.right, columns, nested);
     }
 
     fn side(&mut self, side: &'a Query, columns: Option<&[String]>, nested: bool) {
@@ -634,7 +615,7 @@ impl<'a> Printer<'a> {
         self.text(")");
         self.aggregate_filter(call.filter.as_ref());
         self.text(" OVER (");
-        if let Some(Scope::Query(query, _)) = self.scopes.last()
+        if let Some(Scope::Query(query, ..)) = self.scopes.last()
             && let Some(spec) = query.windows.get(call.window as usize)
         {
             self.window_spec(spec);
@@ -731,33 +712,4 @@ fn join_words(kind: JoinKind, has_condition: bool) -> &'static str {
         JoinKind::Right => " RIGHT JOIN ",
         JoinKind::Full => " FULL JOIN ",
     }
-}
-
-/// The columns that a table of FROM got since the query was written.
-fn added_columns(range: &FromEntry) -> impl Iterator<Item = &str> {
-    let table = match &range.kind {
-        FromKind::Table(table) | FromKind::Family(table) => match &**table {
-            Descriptor::Table(table) => Some(table),
-            _ => None,
-        },
-        _ => None,
-    };
-    let live = table.into_iter().flat_map(|table| table.live_columns());
-    let added = live.filter(|column| !range.columns.iter().any(|known| known.number == column.number));
-    added.map(|column| column.name.as_str())
-}
-
-/// The relation that a column of FROM is one of, and the column's name there.
-fn source_column(range: &FromEntry, number: i16) -> Option<(Oid, &str)> {
-    let descriptor = match &range.kind {
-        FromKind::Table(table) | FromKind::Family(table) => table,
-        FromKind::Subquery { query, .. } => query.view.as_ref()?,
-        _ => return None,
-    };
-    let name = match &**descriptor {
-        Descriptor::Table(table) => &table.column(number)?.name,
-        Descriptor::View(view) => &view.columns.iter().find(|column| column.number == number)?.name,
-        _ => return None,
-    };
-    Some((descriptor.oid(), name))
 }

@@ -143,7 +143,8 @@ impl<'q> Needs<'q> {
                     }
                 },
                 FromKind::Subquery { query, .. } => {
-                    query.view.clone().map(|view| self.add(Relation::Own(view), privileges))
+                    let relation = query.view.as_ref().or(query.allowed_of());
+                    relation.map(|relation| self.add(Relation::Own(relation.clone()), privileges))
                 }
                 _ => None,
             };
@@ -177,7 +178,9 @@ impl<'q> Needs<'q> {
         } else if query.of_function {
             self.role = self.caller;
         }
-        self.enter(query, Privileges::SELECT, None);
+        // What policies read of their table needs no privilege; the query around them has asked for what it reads.
+        let privileges = if query.allowed_of().is_some() { Privileges::NONE } else { Privileges::SELECT };
+        self.enter(query, privileges, None);
         for lock in &query.locking {
             self.locked(lock.range);
         }
@@ -352,7 +355,8 @@ impl<'q> Needs<'q> {
         if let Some(need) = needs.get(at).copied().flatten() {
             let need = &mut self.list[need];
             need.privileges = need.privileges.with(Privileges::SELECT);
-            need.read.insert(column);
+            need.read
+                .insert(ranges.get(at).and_then(|range| allowed_column(range, column)).unwrap_or(column));
         } else if let Some(FromKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
             let ranges = usize::try_from(column - 1).ok().and_then(|at| merged.get(at));
             ranges.into_iter().for_each(|e| self.expr_at(e, level));
@@ -368,6 +372,16 @@ impl<'q> Needs<'q> {
 
     fn check_functions(&self) -> Result<()> {
         self.functions.iter().try_for_each(|function| require_execute(self.catalog, self.caller, *function))
+    }
+}
+
+/// The number in its table of a column of the rows that policies allow.
+fn allowed_column(range: &FromEntry, column: i16) -> Option<i16> {
+    let FromKind::Subquery { query, .. } = &range.kind else { return None };
+    query.allowed_of()?;
+    match &query.targets.get(usize::try_from(column - 1).ok()?)?.expr.kind {
+        ExprKind::Column(own) => Some(own.column),
+        _ => None,
     }
 }
 

@@ -23,6 +23,7 @@
 //! | `set a[1] = b` | `set a = ⟨element⟩(a[1], b)` |
 //! | `where current of c` | `where ⟨current of c⟩` |
 //! | `fetch first (a + b) rows with ties` | `limit (a + b) fetch first ⟨limit⟩ rows with ties` |
+//! | `merge into t using a join b on x on y` | `merge into t using (a join b on x) on y` |
 //! | `then insert default values` | `then insert values (⟨default values⟩)` |
 
 use super::{conflict, element, lexer, locking, xml};
@@ -154,6 +155,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 tokens.splice(i + 3..i + 3, row);
                 tokens.remove(i + 1);
             }
+            ("merge", "into", _) if is_query => enclose_source(&mut tokens, i),
             ("set", _, _) if is_query => element::rewrite(&mut tokens, i + 1),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),
@@ -286,6 +288,31 @@ pub(super) fn word_at(tokens: &[TokenWithSpan], at: usize) -> &str {
     match tokens.get(at).map(|t| &t.token) {
         Some(Token::Word(w)) if w.quote_style.is_none() => w.value.as_str(),
         _ => "",
+    }
+}
+
+/// Puts the source of a MERGE in parentheses if it is a join: the crate reads a single item there.
+fn enclose_source(tokens: &mut Vec<TokenWithSpan>, merge: usize) {
+    let (mut depth, mut using, mut on, mut joins) = (0, None, None, false);
+    for at in merge..tokens.len() {
+        match (&tokens[at].token, word_at(tokens, at), word_at(tokens, at + 1)) {
+            (Token::LParen, ..) => depth += 1,
+            (Token::RParen, ..) => depth -= 1,
+            _ if depth != 0 => {}
+            (_, "using", _) => using = using.or(Some(at)),
+            (_, "join", _) => joins = true,
+            (_, "on", _) => on = Some(at),
+            (_, "when", "matched") => break,
+            (_, "when", "not") if word_at(tokens, at + 2) == "matched" => break,
+            _ => {}
+        }
+    }
+    if let (Some(using), Some(on)) = (using, on)
+        && joins
+        && using < on
+    {
+        tokens.insert(on, TokenWithSpan::new(Token::RParen, tokens[on].span));
+        tokens.insert(using + 1, TokenWithSpan::new(Token::LParen, tokens[using].span));
     }
 }
 

@@ -4,7 +4,7 @@ use super::identity::require_integer;
 use crate::bind::system_column_number;
 use crate::catalog::sequences::Purpose;
 use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
-use crate::ddl::binding::{self, Place, bind_text, check_place, resolve_type};
+use crate::ddl::binding::{self, Place, bind_text, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_heirs};
 use crate::ddl::{composite, constraint, sequence, volatility};
@@ -43,7 +43,7 @@ impl Definition {
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
         let serial = serial_type(&given.data_type);
-        let ty = serial.map_or_else(|| resolve_type(cx, &given.data_type), |oid| Ok(TypeRef::of(oid)))?;
+        let ty = serial.map_or_else(|| usable_type(cx, &given.data_type), |oid| Ok(TypeRef::of(oid)))?;
         refuse_contradictions(&self.table, given, serial.is_some())?;
         let number = self.declare(Column::new(0, fold(&given.name), ty), cx)?;
         if let Some(ty) = serial {

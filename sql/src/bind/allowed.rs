@@ -1,0 +1,102 @@
+//! Reading a table under row security: in FROM stands a query of the rows that its policies allow. What only a table can
+//! give (system columns, its row type, a sample) is asked of the table inside.
+
+use super::Binder;
+use super::security::{all_of, both, refuse_silence};
+use crate::Result;
+use crate::catalog::{Descriptor, TableDescriptor};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Sample, Target,
+    rewrite,
+};
+use crate::privilege::is_subject;
+use crate::words::PolicyCommand;
+
+impl Binder<'_> {
+    /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
+    pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
+        let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
+        if self.as_written || !is_subject(self.catalog, self.role, table) {
+            return Ok(None);
+        }
+        refuse_silence(self.catalog, self.session, self.role, table)?;
+        let filter = all_of(self.visible(table, PolicyCommand::Select)?);
+        Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
+    }
+
+    /// Where a system column or the whole row of allowed rows is named, makes it one more column of their query.
+    pub(super) fn handed_out(&mut self, named: Expr) -> Expr {
+        let ExprKind::Column(column @ ColumnRef { column: ..=0, .. }) = named.kind else { return named };
+        let level = self.levels.iter_mut().rev().nth(usize::from(column.levels_up));
+        let entry = level.and_then(|level| level.query.ranges.get_mut(column.range.0 as usize));
+        let Some(FromEntry { kind: FromKind::Subquery { query, .. }, columns, .. }) = entry else {
+            return named;
+        };
+        if query.allowed_of().is_none() {
+            return named;
+        }
+        let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.column };
+        let is_it = |target: &Target| matches!(target.expr.kind, ExprKind::Column(c) if c == own);
+        let at = query.targets.iter().position(is_it).unwrap_or(query.targets.len());
+        let number = at as i16 + 1;
+        if at == query.targets.len() {
+            query.targets.push(Target::of(Expr::new(ExprKind::Column(own), named.ty)));
+            columns.push(FromColumn { name: String::new(), ty: named.ty, number });
+        }
+        Expr { kind: ExprKind::Column(ColumnRef { column: number, ..column }), ..named }
+    }
+
+    /// Rows that are locked have to be such that the policies let them be updated, too.
+    pub(super) fn keep_to_updatable(&mut self, query: &mut Query) -> Result<()> {
+        if let Some(Descriptor::Table(table)) = query.allowed_of().map(|table| &**table) {
+            let updatable = all_of(self.visible(table, PolicyCommand::Update)?);
+            query.filter = Some(both(updatable, query.filter.take()));
+            return Ok(());
+        }
+        for lock in &query.locking {
+            let FromKind::Subquery { query: inner, .. } = &mut query.ranges[lock.range.0 as usize].kind
+            else {
+                continue;
+            };
+            let around = self.role;
+            if let Some(Descriptor::View(view)) = inner.view.as_deref() {
+                self.role = view.acts_as(self.session.role);
+            }
+            let restricted = self.keep_to_updatable(inner);
+            self.role = around;
+            restricted?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds TABLESAMPLE to a table of a query. Policies see the rows that it has chosen.
+pub(super) fn add_sample(query: &mut Query, mut sample: Sample) -> Result<()> {
+    match &mut query.ranges[sample.range.0 as usize].kind {
+        FromKind::Subquery { query: allowed, .. } => {
+            std::iter::once(&mut sample.percent)
+                .chain(&mut sample.seed)
+                .try_for_each(|e| rewrite::sink(e, 1))?;
+            allowed.samples.push(Sample { range: FromIndex(0), ..sample });
+        }
+        _ => query.samples.push(sample),
+    }
+    Ok(())
+}
+
+/// The query of some rows of a table.
+fn some_rows(kind: FromKind, table: &TableDescriptor, columns: &[FromColumn], filter: Expr) -> Query {
+    let range = FromIndex(0);
+    let target = |column: &FromColumn| {
+        let own = ColumnRef { levels_up: 0, range, column: column.number };
+        let expr = Expr::new(ExprKind::Column(own), column.ty);
+        Target { expr, name: column.name.clone(), origin: Some((table.oid, column.number)), junk: false }
+    };
+    Query {
+        ranges: vec![FromEntry { kind, alias: table.name.clone(), columns: columns.to_vec() }],
+        from: vec![FromItem::Range(range)],
+        filter: Some(filter),
+        targets: columns.iter().map(target).collect(),
+        ..Query::default()
+    }
+}
