@@ -1,81 +1,112 @@
-//! ANALYZE: one pass over a table that counts its rows and keeps a random sample, then the statistics of
-//! each column from the sample, by PostgreSQL's rules.
+//! ANALYZE: one pass over a table that counts its rows and keeps a random `sample`, then the statistics of
+//! each column from the sample, by PostgreSQL's rules. A table with others below it gets those of all their rows, from the
+//! same pass.
+
+mod sample;
 
 use crate::cancel::CancelToken;
-use crate::catalog::{CatalogSnapshot, key_kind};
+use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, key_kind};
 use crate::node::SqlNode;
 use crate::statistics::{ColumnStatistics, TARGET, TableStatistics};
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef, compare, output};
-use crate::{Oid, Result, SqlError, txn_error};
-use rand::Rng;
+use crate::{Oid, Result, SqlError};
+use sample::Sample;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
-use storage::engine::Direction;
-use txn::{KvBlock, ReadView};
+use txn::ReadView;
 
-/// Rows of the sample: enough for a histogram of `TARGET` steps (PostgreSQL takes 300 a step).
-const SAMPLE: usize = 300 * TARGET;
 /// Longer values are counted, not compared.
 const LONGEST: usize = 1024;
 
-/// Gathers the statistics of a table, as `view` shows it, and keeps them. Answers its rows.
+/// Gathers the statistics of a table, as `view` shows it, and keeps them; also those of the partitions below it that are
+/// `wanted`. Answers these tables with their rows.
 pub(crate) async fn analyze(
     node: &Arc<SqlNode>,
     catalog: &CatalogSnapshot,
     table: Oid,
+    wanted: &(dyn Fn(Oid) -> bool + Sync),
     view: ReadView,
     cancel: CancelToken,
-) -> Result<i64> {
-    let codec = TableCodec::of(catalog, table)?;
-    let work = tokio::task::spawn_blocking(move || {
-        let (rows, sample) = sample(&codec, &view, &cancel)?;
-        statistics(&codec, rows, &sample)
-    });
-    let statistics = work.await.map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))??;
-    let rows = statistics.rows as i64;
-    node.statistics.put(&node.db, &TableCodec::of(catalog, table)?.table, statistics).await?;
-    Ok(rows)
+) -> Result<Vec<(Oid, i64)>> {
+    let mut pass = Pass { node, catalog, wanted, view: view.pinned(), cancel, done: vec![] };
+    pass.gather(&TableCodec::of(catalog, table)?.table).await?;
+    Ok(pass.done)
 }
 
-/// Counts the rows and keeps up to `SAMPLE` of them, each row with the same chance, in their order.
-fn sample(codec: &TableCodec, view: &ReadView, cancel: &CancelToken) -> Result<(u64, Vec<Vec<Datum>>)> {
-    let mut scan = view.scan(codec.span(), Direction::Forward);
-    let mut block = KvBlock::default();
-    let mut kept: Vec<(u64, Vec<Datum>)> = vec![];
-    let columns: Vec<usize> = codec.table.live_columns().map(|c| c.number as usize - 1).collect();
-    let mut random = rand::rng();
-    let mut rows = 0u64;
-    while scan.next_block_blocking(4096, 4 << 20, &mut block).map_err(txn_error)? {
-        cancel.check()?;
-        for (key, row) in block.iter() {
-            rows += 1;
-            let place = match kept.len() < SAMPLE {
-                true => kept.len(),
-                false => random.random_range(0..rows) as usize,
-            };
-            if place >= SAMPLE {
-                continue;
-            }
-            let mut values = vec![Datum::Null; codec.width()];
-            codec.decode(key, row, &columns, &mut values)?;
-            match kept.get_mut(place) {
-                Some(old) => *old = (rows, values),
-                None => kept.push((rows, values)),
+struct Pass<'p> {
+    node: &'p Arc<SqlNode>,
+    catalog: &'p CatalogSnapshot,
+    wanted: &'p (dyn Fn(Oid) -> bool + Sync),
+    view: ReadView,
+    cancel: CancelToken,
+    done: Vec<(Oid, i64)>,
+}
+
+impl Pass<'_> {
+    /// The sample of a table, or of all its partitions.
+    async fn gather(&mut self, table: &TableDescriptor) -> Result<Sample> {
+        let catalog = self.catalog;
+        let mut sample = self.read(table.oid).await?;
+        let partitions: Vec<&TableDescriptor> = catalog.children(table.oid).filter(is_partition).collect();
+        for partition in partitions {
+            let below = Box::pin(self.gather(partition)).await?;
+            sample.add(&below, &ColumnMap::between(table, partition)?);
+        }
+        if !(self.wanted)(table.oid) {
+            return Ok(sample);
+        }
+        let with_heirs = self.with_heirs(table, &sample).await?;
+        let codec = TableCodec::of(catalog, table.oid)?;
+        let (sample, statistics) = aside(move || {
+            let inherited = with_heirs.map(|mut all| columns_of(&codec.table, &mut all)).unwrap_or_default();
+            let columns = columns_of(&codec.table, &mut sample);
+            let rows = sample.rows as f64;
+            Ok((sample, TableStatistics { rows, columns, inherited }))
+        })
+        .await?;
+        self.done.push((table.oid, statistics.rows as i64));
+        self.node.statistics.put(&self.node.db, table, statistics).await?;
+        Ok(sample)
+    }
+
+    /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is kept.
+    async fn with_heirs(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
+        if table.partitioned.is_some() || !self.catalog.heads_family(table) {
+            return Ok(None);
+        }
+        let mut all = own.clone();
+        for heir in self.catalog.family(table.oid).into_iter().skip(1) {
+            if heir.schema == table.schema || !self.catalog.is_temporary(heir.schema) {
+                all.add(&self.read(heir.oid).await?, &ColumnMap::between(table, heir)?);
             }
         }
+        Ok(Some(all))
     }
-    kept.sort_unstable_by_key(|(at, _)| *at);
-    Ok((rows, kept.into_iter().map(|(_, values)| values).collect()))
+
+    async fn read(&self, table: Oid) -> Result<Sample> {
+        let (codec, view, cancel) = (TableCodec::of(self.catalog, table)?, self.view.clone(), self.cancel.clone());
+        cancel.check()?;
+        aside(move || Sample::of(&codec, &view, &cancel)).await
+    }
 }
 
-fn statistics(codec: &TableCodec, rows: u64, sample: &[Vec<Datum>]) -> Result<TableStatistics> {
+fn is_partition(table: &&TableDescriptor) -> bool {
+    table.partition.is_some()
+}
+
+async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
+}
+
+fn columns_of(table: &TableDescriptor, sample: &mut Sample) -> BTreeMap<i16, ColumnStatistics> {
+    let (rows, values) = (sample.rows, sample.values());
     let mut columns = BTreeMap::new();
-    for column in codec.table.live_columns() {
+    for column in table.live_columns() {
         let at = column.number as usize - 1;
-        columns.insert(column.number, column_statistics(column.ty, rows, sample.iter().map(|row| &row[at])));
+        columns.insert(column.number, column_statistics(column.ty, rows, values.iter().map(|row| &row[at])));
     }
-    Ok(TableStatistics { rows: rows as f64, columns })
+    columns
 }
 
 /// A value of the sample, how often it is there.

@@ -165,6 +165,11 @@ impl SessionInfo {
         catalog.schema(&self.temporary_schema_name())
     }
 
+    /// Whether a schema holds the temporary objects of another session.
+    pub fn is_others_schema(&self, schema: Oid, catalog: &CatalogSnapshot) -> bool {
+        catalog.is_temporary(schema) && self.temporary_schema(catalog) != Some(schema)
+    }
+
     /// The schemas of a search path, the session's own where the path names it.
     pub fn schemas(&self, path: &[Oid], catalog: &CatalogSnapshot) -> Vec<Oid> {
         let one = |schema: &Oid| match *schema {

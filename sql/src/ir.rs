@@ -392,6 +392,8 @@ pub struct Query {
     /// WITH queries, in order.
     pub ctes: Vec<Cte>,
     pub locking: Vec<RowLock>,
+    /// The tables that were written with ONLY, for who shows the query.
+    pub only: Vec<FromIndex>,
     /// TABLESAMPLE on tables of FROM.
     pub samples: Vec<Sample>,
     /// The view whose definition this is, or a subquery of: its relations are read with the view's rights.

@@ -28,6 +28,10 @@ pub struct TableStatistics {
     pub rows: f64,
     /// By column number.
     pub columns: BTreeMap<i16, ColumnStatistics>,
+    /// The same of its rows together with those of the tables that inherit from it. Of a partitioned table `rows` and
+    /// `columns` are those of all its partitions.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub inherited: BTreeMap<i16, ColumnStatistics>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -11,7 +11,8 @@ use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
 };
 use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::{follows_only, join_alias};
+use crate::parse::only::follows_only;
+use crate::parse::rewrite::join_alias;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -153,6 +154,10 @@ impl Binder<'_> {
                     let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
                     let entry = FromEntry { kind, alias: shown, columns };
                     return self.named_range(entry, Some(descriptor.clone()), alias);
+                }
+                if at.is_some_and(|at| follows_only(self.text, at)) {
+                    let query = &mut self.level().query;
+                    query.only.push(FromIndex(query.ranges.len() as u32));
                 }
                 let entry = FromEntry { kind, alias: shown, columns };
                 self.named_range(entry, Some(descriptor.clone()), alias)

@@ -188,7 +188,7 @@ pub(crate) fn query_expression(
 ) -> String {
     let names = &Names { catalog, session };
     let alone = match &query.ranges[..] {
-        [FromEntry { kind: FromKind::Table(only), .. }] => match &**only {
+        [FromEntry { kind: FromKind::Table(only) | FromKind::Family(only), .. }] => match &**only {
             Descriptor::Table(table) => Some(table),
             _ => None,
         },

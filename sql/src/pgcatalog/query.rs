@@ -388,6 +388,9 @@ impl<'a> Printer<'a> {
         let at = index.0 as usize;
         let Some(range) = query.ranges.get(at) else { return };
         let shown = self.range_shown(query, index);
+        if query.only.contains(&index) {
+            self.text("ONLY ");
+        }
         let own_name = match &range.kind {
             FromKind::Table(table) | FromKind::Family(table) => self.relation(table.oid()),
             FromKind::Virtual(oid) => self.relation(*oid),

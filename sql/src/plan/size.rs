@@ -48,13 +48,13 @@ impl TableSize {
         named: &TableDescriptor,
     ) {
         (self.all, self.passing) = (self.all.max(1.0), self.passing.max(1.0));
-        if named.partitioned.is_none() {
-            return;
+        if named.partitioned.is_some() {
+            self.keys = unique_keys(catalog, named);
         }
-        self.keys = unique_keys(catalog, named);
         let Some(statistics) = store.of(named) else { return };
+        let columns = if named.partitioned.is_some() { &statistics.columns } else { &statistics.inherited };
         for (number, distinct) in &mut self.distinct {
-            if let Some(known) = statistics.columns.get(number) {
+            if let Some(known) = columns.get(number) {
                 *distinct = known.distinct_of(self.all).clamp(1.0, self.all);
             }
         }

@@ -141,9 +141,7 @@ async fn migrate(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<u64> {
 async fn gather_statistics(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<()> {
     let catalog = node.catalog.snapshot(whole.database).filter(|_| node.statistics.of(whole).is_some());
     let Some(catalog) = catalog else { return Ok(()) };
-    for partition in catalog.children(whole.oid).map(|it| it.oid).collect::<Vec<_>>() {
-        let view = node.db.view(node.db.snapshot_ts());
-        analyze(node, &catalog, partition, view, CancelToken::default()).await?;
-    }
+    let view = node.db.view(node.db.snapshot_ts());
+    analyze(node, &catalog, whole.oid, &|_| true, view, CancelToken::default()).await?;
     Ok(())
 }

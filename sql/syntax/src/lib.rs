@@ -36,6 +36,7 @@ pub mod keywords;
 pub mod lexer;
 mod locking;
 pub mod normal;
+pub mod only;
 mod past;
 mod place;
 pub mod plpgsql;

@@ -26,7 +26,7 @@
 //! | `merge into t using a join b on x on y` | `merge into t using (a join b on x) on y` |
 //! | `then insert default values` | `then insert values (⟨default values⟩)` |
 
-use super::{conflict, element, lexer, locking, xml};
+use super::{conflict, element, locking, only, xml};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
@@ -65,18 +65,6 @@ pub fn mark_of(name: &Ident) -> Option<&str> {
     (name.quote_style == Some(MARK)).then_some(&name.value)
 }
 
-/// Whether the name at a byte offset of a text stands behind ONLY.
-pub fn follows_only(text: &str, at: usize) -> bool {
-    let before = text.get(..at).unwrap_or_default().trim_end();
-    let last_line = before.rsplit('\n').next().unwrap_or_default();
-    // Few texts have to be read again: those with the word or a comment before the name.
-    (before.ends_with(['y', 'Y', '/']) || last_line.contains("--"))
-        && lexer::tokens(before).is_ok_and(|tokens| {
-            let last = tokens.iter().rposition(|token| token.token != Token::EOF);
-            last.is_some_and(|last| word_at(&tokens, last) == "only")
-        })
-}
-
 /// The alias of `USING (…) AS name`, when the last column is its mark.
 pub fn join_alias(column: &Ident) -> Option<&str> {
     mark_of(column)?.strip_prefix(JOIN_ALIAS)
@@ -111,6 +99,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
         word_at(&tokens, 0),
         "select" | "insert" | "update" | "delete" | "merge" | "with" | "values" | "table" | ""
     );
+    only::rewrite(&mut tokens);
     let mut open: Vec<usize> = vec![];
     let mut i = 0;
     while i < tokens.len() {
@@ -159,15 +148,6 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("set", _, _) if is_query => element::rewrite(&mut tokens, i + 1),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),
-            // The crate reads ONLY in TRUNCATE alone. Elsewhere the binder asks `follows_only`.
-            ("from" | "update" | "join" | "table", "only", _)
-                if matches!(tokens.get(i + 2).map(|t| &t.token), Some(Token::Word(_)))
-                    && word_at(&tokens, 0) != "truncate" =>
-            {
-                tokens.remove(i + 1);
-                continue;
-            }
-            ("from" | "update" | "join", _, _) => drop_star(&mut tokens, i + 1),
             ("tablesample", "bernoulli", _) => {
                 if let Token::Word(method) = &mut tokens[i + 1].token {
                     method.keyword = Keyword::BERNOULLI;
@@ -543,43 +523,4 @@ fn is_definition(tokens: &[TokenWithSpan], at: usize) -> bool {
             word_at(tokens, at + 2),
             "select" | "values" | "with" | "table" | "insert" | "update" | "delete" | "merge"
         )
-}
-
-/// `FROM t *`, the old way to say that inheriting tables belong to it.
-fn drop_star(tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
-    while matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_)))
-        && matches!(tokens.get(at + 1).map(|t| &t.token), Some(Token::Period))
-    {
-        at += 2;
-    }
-    let named = matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_)));
-    if !named || !matches!(tokens.get(at + 1).map(|t| &t.token), Some(Token::Mul)) {
-        return;
-    }
-    // Nothing that a product could go on with.
-    let ends = match tokens.get(at + 2).map(|t| &t.token) {
-        None | Some(Token::Comma | Token::RParen) => true,
-        Some(Token::Word(_)) => matches!(
-            word_at(tokens, at + 2),
-            "where"
-                | "group"
-                | "order"
-                | "limit"
-                | "offset"
-                | "join"
-                | "inner"
-                | "left"
-                | "right"
-                | "full"
-                | "cross"
-                | "natural"
-                | "union"
-                | "set"
-                | "as"
-        ),
-        _ => false,
-    };
-    if ends {
-        tokens.remove(at + 1);
-    }
 }

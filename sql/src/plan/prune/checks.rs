@@ -20,7 +20,8 @@ struct Checked {
 /// A column by its name, with the type in whose order it is compared.
 type Compared = (String, Oid);
 
-/// The members of the family of `table` that may have rows for which `test` holds.
+/// The members of the family of `table` that may have rows for which `test` holds. Temporary tables of other sessions
+/// are none.
 pub(super) fn passing(
     eval: &EvalContext<'_>,
     table: Oid,
@@ -31,7 +32,8 @@ pub(super) fn passing(
     let Some(named) = family.first() else { return Ok(vec![]) };
     let columns = columns_of(&condition.operands, named);
     let mut found = vec![];
-    for member in &family {
+    let is_seen = |member: &&&TableDescriptor| !eval.call.session.is_others_schema(member.schema, eval.call.catalog);
+    for member in family.iter().filter(is_seen) {
         let checked = Checked::of(member, eval)?;
         let both = Both { asked: &columns, checked: &checked.columns, eval };
         if !both.exclude(test, &checked.test) {

@@ -9,6 +9,7 @@ use crate::session::lifecycle::Session;
 use crate::session::run;
 use crate::shared::usage::RelationKind;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
+use rustc_hash::FxHashSet;
 
 impl Session {
     /// Old versions go by themselves: of VACUUM only its ANALYZE is left to do.
@@ -31,34 +32,54 @@ impl Session {
                 named.iter().filter(|name| !is_catalog(name)).map(find).collect::<Result<_>>()?
             }
         };
-        for table in found {
-            if !owns(&catalog, &info, table) {
-                let name = catalog.get(table).map_or("", |table| table.name());
+        let mut found = with_partitions(&catalog, found);
+        found.retain(|table| {
+            let is_own = owns(&catalog, &info, *table);
+            if !is_own {
+                let name = catalog.get(*table).map_or("", |table| table.name());
                 let what = if vacuum { "vacuum" } else { "analyze" };
                 let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");
                 self.warn(SqlState::WARNING, message);
-                continue;
             }
-            let usage = info.relation_usage(table, RelationKind::Table).filter(|_| info.tracking.counts);
-            if let Some(usage) = usage.as_ref().filter(|_| vacuum) {
-                usage.vacuumed();
-            }
-            if analyze {
-                let view = match &mut self.txn.handle {
-                    Some(handle) => handle.open(&self.node).fresh_view(),
-                    None => self.node.db.view(self.node.db.snapshot_ts()),
-                };
-                let cancel = self.entry.handle.cancel.clone();
-                let rows = analyze::analyze(&self.node, &catalog, table, view, cancel).await?;
-                if let Some(usage) = usage {
-                    // The transaction's own rows are added when it commits.
-                    let own = self.txn.handle.as_ref().map_or(0, |handle| handle.tally.growth(&usage));
-                    usage.analyzed(rows - own);
-                }
+            is_own
+        });
+        let usage = |table| info.relation_usage(table, RelationKind::Table).filter(|_| info.tracking.counts);
+        if vacuum {
+            found.iter().filter_map(|table| usage(*table)).for_each(|usage| usage.vacuumed());
+        }
+        let wanted: FxHashSet<Oid> = found.iter().copied().collect();
+        let is_wanted = |table: Oid| wanted.contains(&table);
+        // A partition is read in the pass over the table above it.
+        found.retain(|table| {
+            let mut above = catalog.table(*table).into_iter().flat_map(|table| catalog.partitioned_above(table));
+            analyze && !above.any(|above| is_wanted(above.oid))
+        });
+        for table in found {
+            let view = match &mut self.txn.handle {
+                Some(handle) => handle.open(&self.node).fresh_view(),
+                None => self.node.db.view(self.node.db.snapshot_ts()),
+            };
+            let cancel = self.entry.handle.cancel.clone();
+            for (table, rows) in analyze::analyze(&self.node, &catalog, table, &is_wanted, view, cancel).await? {
+                let Some(usage) = usage(table) else { continue };
+                // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
+                let own = self.txn.handle.as_ref().map_or(0, |handle| handle.tally.growth(&usage));
+                let stores_rows = catalog.table(table).is_some_and(|table| table.partitioned.is_none());
+                usage.analyzed(if stores_rows { rows - own } else { 0 });
             }
         }
         done(if vacuum { "VACUUM" } else { "ANALYZE" })
     }
+}
+
+/// Tables, each once, with the partitions below them.
+fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
+    let (mut all, mut seen) = (vec![], FxHashSet::default());
+    for table in tables.into_iter().filter_map(|table| catalog.table(table)) {
+        let members = if table.partitioned.is_some() { catalog.family(table.oid) } else { vec![table] };
+        all.extend(members.into_iter().map(|member| member.oid).filter(|member| seen.insert(*member)));
+    }
+    all
 }
 
 fn table_of(relation: &Descriptor) -> Result<Oid> {
