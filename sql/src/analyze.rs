@@ -85,7 +85,8 @@ impl Pass<'_> {
     }
 
     async fn read(&self, table: Oid) -> Result<Sample> {
-        let (codec, view, cancel) = (TableCodec::of(self.catalog, table)?, self.view.clone(), self.cancel.clone());
+        let (codec, view, cancel) =
+            (TableCodec::of(self.catalog, table)?, self.view.clone(), self.cancel.clone());
         cancel.check()?;
         aside(move || Sample::of(&codec, &view, &cancel)).await
     }
@@ -96,7 +97,9 @@ fn is_partition(table: &&TableDescriptor) -> bool {
 }
 
 async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
 }
 
 fn columns_of(table: &TableDescriptor, sample: &mut Sample) -> BTreeMap<i16, ColumnStatistics> {

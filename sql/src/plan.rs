@@ -5,6 +5,7 @@
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
 //!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
 //! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
+//!   `partitionwise`: joins and groups that stay within partitions.
 //! - `size`: how many rows a table gives. `key_subquery`, `order`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
@@ -31,6 +32,7 @@ mod modifying_cte;
 mod nested;
 pub(crate) mod order;
 mod outline;
+mod partitionwise;
 mod portable;
 pub(crate) mod prepare;
 mod prune;
@@ -68,6 +70,7 @@ pub use nested::{
     AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
 };
 pub(crate) use order::{CallOrder, compare_keys, row_key};
+pub(crate) use partitionwise::Partitionwise;
 pub use portable::Portable;
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};

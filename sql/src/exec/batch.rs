@@ -7,7 +7,7 @@
 //!    `scalar`, `key`, `aggregate` are our functions in that plan.
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
-//!    `lock_rows` (FOR UPDATE and its relatives).
+//!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
 //!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error.
@@ -42,6 +42,7 @@ mod scan;
 mod shared;
 mod sort;
 mod subplan;
+mod turns;
 mod unary;
 mod up_to_error;
 mod vector;

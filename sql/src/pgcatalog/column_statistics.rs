@@ -33,15 +33,23 @@ pub(super) fn view(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let Some(statistics) = cx.statistics.and_then(|s| s.of(table)) else { continue };
         let schema = names.schema(table.schema).unwrap_or_default().to_owned();
         for column in table.live_columns().filter(|column| may_read(cx, table, column)) {
-            let own = statistics.columns.get(&column.number).map(|found| (found, table.partitioned.is_some()));
+            let own =
+                statistics.columns.get(&column.number).map(|found| (found, table.partitioned.is_some()));
             let with_heirs = statistics.inherited.get(&column.number).map(|found| (found, true));
-            rows.extend(own.into_iter().chain(with_heirs).map(|found| row(&schema, table, &column.name, found)));
+            rows.extend(
+                own.into_iter().chain(with_heirs).map(|found| row(&schema, table, &column.name, found)),
+            );
         }
     }
     Ok(rows)
 }
 
-fn row(schema: &str, table: &TableDescriptor, column: &str, (found, inherited): (&ColumnStatistics, bool)) -> Row {
+fn row(
+    schema: &str,
+    table: &TableDescriptor,
+    column: &str,
+    (found, inherited): (&ColumnStatistics, bool),
+) -> Row {
     let values = |texts: Vec<&String>| {
         let read = |text: &String| input(found.ty, text, &Default::default()).unwrap_or(Datum::Null);
         match texts.is_empty() {

@@ -12,11 +12,13 @@ mod level;
 mod scale;
 mod slots;
 
+pub(super) use scale::is_same_order;
+
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
 use crate::ir::{Expr, FromIndex, SortKey};
 use crate::{Oid, Result, SqlError};
-use clause::{Condition, Test, Values};
+use clause::{ALWAYS, Condition, Test, Values};
 use level::Level;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -49,12 +51,12 @@ impl Pruning {
 
     /// The members that store rows and are not ruled out, in the order in which they are read.
     pub(crate) fn members(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
-        self.passing(&self.condition.test(eval, Values::All), eval)
+        self.passing(&self.test(eval, Values::All), eval)
     }
 
     /// As `members`, by constants alone: those that PostgreSQL would make a plan for.
     pub(crate) fn planned_members(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
-        self.passing(&self.condition.test(eval, Values::Constant), eval)
+        self.passing(&self.test(eval, Values::Constant), eval)
     }
 
     /// Whether the condition says anything of the table's partition key.
@@ -65,7 +67,7 @@ impl Pruning {
     /// `members` in runs, for rows that are wanted in an order. The first run has those whose rows may stand anywhere. Of
     /// the others, each has only rows that come after those of the one before.
     pub(crate) fn runs(&self, order: &[SortKey], eval: &EvalContext<'_>) -> Result<Vec<Vec<Oid>>> {
-        let test = self.condition.test(eval, Values::All);
+        let test = self.test(eval, Values::All);
         let Some(top) = &self.top else { return Ok(vec![self.passing(&test, eval)?]) };
         let mut runs = vec![vec![]];
         self.add_runs(top, &test, order, eval, &mut runs)?;
@@ -99,6 +101,12 @@ impl Pruning {
             }
         }
         Ok(())
+    }
+
+    fn test(&self, eval: &EvalContext<'_>, values: Values) -> Test {
+        let is_off =
+            eval.call.session.settings.get("enable_partition_pruning").is_some_and(|value| value == "off");
+        if is_off && self.top.is_some() { ALWAYS } else { self.condition.test(eval, values) }
     }
 
     fn passing(&self, test: &Test, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {

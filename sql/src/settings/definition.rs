@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
 /// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
-const ACTING: [&str; 43] = [
+const ACTING: [&str; 46] = [
     "application_name",
     "bytea_output",
     "client_connection_check_interval",
@@ -43,6 +43,9 @@ const ACTING: [&str; 43] = [
     "default_transaction_deferrable",
     "default_transaction_isolation",
     "default_transaction_read_only",
+    "enable_partition_pruning",
+    "enable_partitionwise_aggregate",
+    "enable_partitionwise_join",
     "extra_float_digits",
     "idle_in_transaction_session_timeout",
     "idle_session_timeout",

@@ -2,7 +2,7 @@
 //!
 //! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
 //! - `split`: cuts a query string into statements and sends each to its reader.
-//! - `rewrite`: clauses that the crate does not read, in a form that it does; `locking`: FOR UPDATE and
+//! - `rewrite`: clauses that the crate does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML.
 //! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: ON ONLY, and the columns of SET NULL.

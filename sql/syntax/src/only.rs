@@ -23,7 +23,9 @@ pub fn follows_only(text: &str, at: usize) -> bool {
     let has_comment = || before.rsplit('\n').next().is_some_and(|line| line.contains("--"));
     let ends_in_word = before.len().checked_sub(4).and_then(|at| before.get(at..));
     // Few texts have to be read again: those with the word or a comment before the name.
-    (ends_in_word.is_some_and(|word| word.eq_ignore_ascii_case("only")) || before.ends_with('/') || has_comment())
+    (ends_in_word.is_some_and(|word| word.eq_ignore_ascii_case("only"))
+        || before.ends_with('/')
+        || has_comment())
         && lexer::tokens(before).is_ok_and(|tokens| {
             let last = tokens.iter().rposition(|token| !matches!(token.token, Token::EOF | Token::LParen));
             last.is_some_and(|last| word_at(&tokens, last) == "only")
@@ -88,7 +90,11 @@ impl Place {
                 self.in_list = true;
                 return true;
             }
-            (_, "where" | "group" | "having" | "window" | "order" | "limit" | "for" | "returning" | "set" | "values") => {
+            (
+                _,
+                "where" | "group" | "having" | "window" | "order" | "limit" | "for" | "returning" | "set"
+                | "values",
+            ) => {
                 (self.in_list, self.has_using) = (false, false);
             }
             _ => {}
@@ -98,7 +104,9 @@ impl Place {
 }
 
 fn bare_name(tokens: &mut Vec<TokenWithSpan>, at: usize) {
-    let is = |tokens: &[TokenWithSpan], at: usize, token: Token| tokens.get(at).is_some_and(|it| it.token == token);
+    let is = |tokens: &[TokenWithSpan], at: usize, token: Token| {
+        tokens.get(at).is_some_and(|it| it.token == token)
+    };
     if word_at(tokens, at) != "only" {
         if let Some(end) = end_of_name(tokens, at).filter(|end| is(tokens, *end, Token::Mul)) {
             tokens.remove(end);

@@ -3,7 +3,7 @@
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
 use super::tally::{Lasting, Tally};
-use crate::catalog::store::descriptor_key;
+use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
 use crate::info::locks::SessionLocks;
 use crate::log::audit::{Audit, Outcome};
@@ -226,10 +226,17 @@ impl TxnHandle {
     /// Under SERIALIZABLE the definitions of the tables that a statement reads must last until the commit:
     /// a change of the definition can move a table's rows elsewhere.
     pub fn require_tables(&mut self, node: &SqlNode, tables: &[TableUse]) {
+        let catalog = self.catalog.shared().clone();
         let txn = self.open(node);
         let seen = txn.statement_ts();
         for table in tables {
             txn.require(descriptor_key(table.database, table.table).into(), seen);
+            // A table that joins a family brings rows, and rewrites the name of its parent.
+            let is_read = matches!(table.mode, TableMode::AccessShare | TableMode::RowShare);
+            let head = catalog.table(table.table).filter(|head| is_read && catalog.heads_family(head));
+            if let Some(Ok(name)) = head.and_then(|head| catalog.get(head.oid)).map(|head| name_key(head)) {
+                txn.require(name.into(), seen);
+            }
         }
     }
 

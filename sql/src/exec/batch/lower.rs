@@ -188,13 +188,7 @@ impl Lowerer {
         self.ctes(&query)?;
         let mut rel = match query.set_op.take() {
             Some(set_op) => self.set_operation(*set_op)?,
-            None => {
-                let rel = self.from_where(&mut query, pins)?;
-                match query.aggregated || !query.group_by.is_empty() || query.having.is_some() {
-                    true => self.group(rel, &mut query)?,
-                    false => rel,
-                }
-            }
+            None => self.grouped_rows(&mut query, pins)?,
         };
         self.order_is_seen = is_seen;
         rel = self.windows(rel, &mut query)?;

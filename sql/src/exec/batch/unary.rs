@@ -8,6 +8,7 @@ use super::env::QueryEnv;
 use super::leaf::{BATCH_ROWS, BatchBuilder, PlanColumn, adapt_df, properties_of, schema_of};
 use super::limit::{LimitRun, LimitWork};
 use super::lock_rows::{LockRows, LockRun};
+use super::turns::Turns;
 use super::window::{WindowRun, WindowWork};
 use crate::expr::{SetFunction, side_by_side};
 use crate::plan::row_key;
@@ -62,6 +63,8 @@ pub(super) enum Work {
     Window(WindowWork),
     /// Locks rows of tables that the input's rows were made of.
     LockRows(LockRows),
+    /// Runs the input once for each partition.
+    Turns(Arc<Turns>),
 }
 
 /// Functions that give rows for each row of the input.
@@ -150,14 +153,14 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
 
     fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
         match *self.work {
-            Work::KeepOrder => HashSet::new(),
+            Work::KeepOrder | Work::Turns(_) => HashSet::new(),
             _ => self.schema.fields().iter().map(|field| field.name().clone()).collect(),
         }
     }
 
     fn necessary_children_exprs(&self, outputs: &[usize]) -> Option<Vec<Vec<usize>>> {
         // DataFusion adds the columns of `expressions`.
-        matches!(*self.work, Work::KeepOrder | Work::Barrier).then(|| vec![outputs.to_vec()])
+        matches!(*self.work, Work::KeepOrder | Work::Barrier | Work::Turns(_)).then(|| vec![outputs.to_vec()])
     }
 
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -186,6 +189,7 @@ fn name_of(work: &Work) -> &'static str {
         Work::Sequences(_) => "Sequences",
         Work::Window(_) => "WindowAgg",
         Work::LockRows(_) => "LockRows",
+        Work::Turns(_) => "Partitionwise",
     }
 }
 
@@ -239,7 +243,7 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![true]
+        vec![!matches!(*self.recipe.work, Work::Turns(_))]
     }
 
     fn required_input_distribution(&self) -> Vec<Distribution> {
@@ -261,6 +265,9 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        if let Work::Turns(turns) = &*self.recipe.work {
+            return Ok(turns.clone().run(self.input.clone(), context));
+        }
         let input = self.input.execute(partition, context.clone())?;
         if let Work::LockRows(work) = &*self.recipe.work {
             let run = (LockRun::new(input, self.recipe.env.clone(), work), self.recipe.clone());
@@ -340,8 +347,8 @@ impl Running {
                     Some(batch)
                 }
                 (Work::ProjectSet(calls), Some(batch)) => Some(self.project_set(calls, &batch)?),
-                (Work::LockRows(_), Some(_)) => {
-                    return Err(SqlError::internal("locks have a run of their own"));
+                (Work::LockRows(_) | Work::Turns(_), Some(_)) => {
+                    return Err(SqlError::internal("locks and turns have a run of their own"));
                 }
             };
             if let Some(batch) = out

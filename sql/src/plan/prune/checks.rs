@@ -32,7 +32,8 @@ pub(super) fn passing(
     let Some(named) = family.first() else { return Ok(vec![]) };
     let columns = columns_of(&condition.operands, named);
     let mut found = vec![];
-    let is_seen = |member: &&&TableDescriptor| !eval.call.session.is_others_schema(member.schema, eval.call.catalog);
+    let is_seen =
+        |member: &&&TableDescriptor| !eval.call.session.is_others_schema(member.schema, eval.call.catalog);
     for member in family.iter().filter(is_seen) {
         let checked = Checked::of(member, eval)?;
         let both = Both { asked: &columns, checked: &checked.columns, eval };

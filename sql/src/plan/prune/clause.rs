@@ -78,7 +78,7 @@ pub(super) enum Test {
     },
 }
 
-const ALWAYS: Test = Test::All(vec![]);
+pub(super) const ALWAYS: Test = Test::All(vec![]);
 const NEVER: Test = Test::Any(vec![]);
 const UNKNOWN: Clause = Clause::All(vec![]);
 

@@ -19,7 +19,7 @@ pub(super) enum Scaled {
 }
 
 /// Whether values of two types lie in one order as they are, and hash alike.
-pub(super) fn is_same_order(a: Oid, b: Oid) -> bool {
+pub(in crate::plan) fn is_same_order(a: Oid, b: Oid) -> bool {
     let integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
     let text = |ty| matches!(ty, Oid::TEXT | Oid::VARCHAR | Oid::NAME);
     a == b || (integer(a) && integer(b)) || (text(a) && text(b))

@@ -51,7 +51,8 @@ impl Session {
         let is_wanted = |table: Oid| wanted.contains(&table);
         // A partition is read in the pass over the table above it.
         found.retain(|table| {
-            let mut above = catalog.table(*table).into_iter().flat_map(|table| catalog.partitioned_above(table));
+            let mut above =
+                catalog.table(*table).into_iter().flat_map(|table| catalog.partitioned_above(table));
             analyze && !above.any(|above| is_wanted(above.oid))
         });
         for table in found {
@@ -60,7 +61,9 @@ impl Session {
                 None => self.node.db.view(self.node.db.snapshot_ts()),
             };
             let cancel = self.entry.handle.cancel.clone();
-            for (table, rows) in analyze::analyze(&self.node, &catalog, table, &is_wanted, view, cancel).await? {
+            for (table, rows) in
+                analyze::analyze(&self.node, &catalog, table, &is_wanted, view, cancel).await?
+            {
                 let Some(usage) = usage(table) else { continue };
                 // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
                 let own = self.txn.handle.as_ref().map_or(0, |handle| handle.tally.growth(&usage));

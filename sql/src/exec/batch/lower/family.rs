@@ -1,13 +1,17 @@
 //! A table with those below it: one scan over the members that are not ruled out, each reached in its own way.
 
-use super::Lowerer;
+use super::{Lowerer, Pins, Rel};
 use crate::Result;
 use crate::catalog::ColumnMap;
 use crate::exec::access::members::read_of;
 use crate::exec::batch::scan::{Counts, Family, Member};
+use crate::exec::batch::turns::Turns;
+use crate::exec::batch::unary::Work;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
-use crate::plan::{Access, Pruning, Reached, TableSize, in_member, table_size};
+use crate::plan::{Access, Partitionwise, Pruning, Reached, TableSize, in_member, table_size};
+use crate::resources::error::from_df;
 use crate::table::TableCodec;
+use datafusion::logical_expr::LogicalPlanBuilder;
 use std::sync::Arc;
 
 impl Lowerer {
@@ -18,6 +22,7 @@ impl Lowerer {
         range: FromIndex,
         conditions: &[Expr],
         query: &Query,
+        turns: Option<&Arc<Turns>>,
     ) -> Result<(Arc<Family>, TableSize)> {
         let env = &self.env;
         let (catalog, store, eval) = (&*env.catalog, &env.session.node.statistics, env.eval(&self.client));
@@ -42,6 +47,29 @@ impl Lowerer {
         self.effort.scans(scanned as u64);
         // Parameters that are left stand for the values of a query around this one.
         let varies = conditions.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_))));
-        Ok((Arc::new(Family::new(members, varies.then_some(pruning), scanned)), all))
+        let mut family = Family::new(members, varies.then_some(pruning), scanned);
+        if let Some(turns) = turns {
+            family = family.in_turns(turns, named.table.oid, catalog)?;
+        }
+        Ok((Arc::new(family), all))
+    }
+
+    /// FROM, WHERE and the groups of a query, partition by partition as far as that goes.
+    pub(super) fn grouped_rows(&mut self, query: &mut Query, pins: Pins) -> Result<Rel> {
+        let wise = Partitionwise::of(query, &self.env.catalog, &self.env.info)?.filter(|_| pins.is_empty());
+        let groups_too = wise.as_ref().is_some_and(|wise| wise.groups);
+        let turns = wise.map(|wise| Turns::new(wise.numbers));
+        let mut rel = self.from_where(query, pins, turns.clone())?;
+        rel = self.in_turns(rel, turns.clone().filter(|_| !groups_too))?;
+        if query.aggregated || !query.group_by.is_empty() || query.having.is_some() {
+            rel = self.group(rel, query)?;
+        }
+        self.in_turns(rel, turns.filter(|_| groups_too))
+    }
+
+    fn in_turns(&self, rel: Rel, turns: Option<Arc<Turns>>) -> Result<Rel> {
+        let Some(turns) = turns else { return Ok(rel) };
+        let builder = self.unary(LogicalPlanBuilder::from(rel.plan), Work::Turns(turns), vec![], vec![])?;
+        Ok(Rel { plan: builder.build().map_err(from_df)?, scope: rel.scope })
     }
 }

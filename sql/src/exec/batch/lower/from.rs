@@ -10,6 +10,7 @@ use super::{Cte, Lowerer, Rel, Scope, reads_work_table};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
 use crate::exec::batch::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
+use crate::exec::batch::turns::Turns;
 use crate::expr::{compile, table_function};
 use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
@@ -38,13 +39,20 @@ pub(super) struct FromCx {
     sizes: Sizes,
     /// Rows that stand for FROM items.
     pins: Pins,
+    /// In which its tables are read, if partition by partition.
+    turns: Option<Arc<Turns>>,
 }
 
 impl Lowerer {
     /// The rows of FROM that pass WHERE.
-    pub(super) fn from_where(&mut self, query: &mut Query, pins: Pins) -> Result<Rel> {
+    pub(super) fn from_where(
+        &mut self,
+        query: &mut Query,
+        pins: Pins,
+        turns: Option<Arc<Turns>>,
+    ) -> Result<Rel> {
         let sizes = Sizes::default();
-        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins };
+        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins, turns };
         if let Some(filter) = query.filter.take() {
             cx.conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
         }
@@ -413,7 +421,9 @@ impl Lowerer {
         let (env, client) = (&self.env, self.client.clone());
         let eval = env.eval(&client);
         let (family, size) = match is_family {
-            true => self.family(&codec, range, &taken, query).map(|(family, size)| (Some(family), size))?,
+            true => self
+                .family(&codec, range, &taken, query, cx.turns.as_ref())
+                .map(|(family, size)| (Some(family), size))?,
             false => {
                 let store = &env.session.node.statistics;
                 (None, table_size(store, &env.view, &env.catalog, &read, &taken, &eval)?)

@@ -1,6 +1,7 @@
 //! The members of a family that one scan reads.
 
-use crate::catalog::ColumnMap;
+use crate::catalog::{CatalogSnapshot, ColumnMap};
+use crate::exec::batch::turns::Turns;
 use crate::expr::EvalContext;
 use crate::ir::Expr;
 use crate::plan::{Pruning, TableRead, TableSize};
@@ -14,6 +15,8 @@ pub(in crate::exec::batch) struct Family {
     pub(in crate::exec::batch) members: Vec<Member>,
     /// For conditions whose values change from run to run; with the position of each member.
     pruning: Option<(Pruning, FxHashMap<Oid, usize>)>,
+    /// Where partitions are read in turns: the positions of the members of each.
+    turns: Option<(Arc<Turns>, FxHashMap<usize, Vec<usize>>)>,
     /// Rows of the members that are read in the order of their keys.
     pub(super) scanned: f64,
 }
@@ -45,11 +48,32 @@ impl Family {
         scanned: f64,
     ) -> Family {
         let places = || members.iter().map(|member| member.read.codec.table.oid).zip(0..).collect();
-        Family { pruning: pruning.map(|pruning| (pruning, places())), members, scanned }
+        Family { pruning: pruning.map(|pruning| (pruning, places())), members, turns: None, scanned }
+    }
+
+    /// The same, read in turns; `named` heads it.
+    pub(in crate::exec::batch) fn in_turns(
+        self,
+        turns: &Arc<Turns>,
+        named: Oid,
+        catalog: &CatalogSnapshot,
+    ) -> Result<Family> {
+        let mut places: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
+        for (at, member) in self.members.iter().enumerate() {
+            let turn = turns.take(&member.read.codec.table, named, catalog);
+            places
+                .entry(turn.ok_or_else(|| SqlError::internal("a partition without a turn"))?)
+                .or_default()
+                .push(at);
+        }
+        Ok(Family { turns: Some((turns.clone(), places)), ..self })
     }
 
     /// Positions of the members that one run reads.
     pub(super) fn of_run(&self, eval: &EvalContext<'_>) -> Result<Vec<usize>> {
+        if let Some((turns, places)) = &self.turns {
+            return Ok(places.get(&turns.current()).cloned().unwrap_or_default());
+        }
         let Some((pruning, places)) = &self.pruning else { return Ok((0..self.members.len()).collect()) };
         Ok(pruning.members(eval)?.iter().filter_map(|member| places.get(member).copied()).collect())
     }
