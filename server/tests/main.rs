@@ -3,6 +3,7 @@
 mod copy;
 mod databases;
 mod deferred;
+mod family_reads;
 mod garbage;
 mod identity;
 mod notify;

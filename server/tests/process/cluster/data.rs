@@ -131,6 +131,30 @@ async fn a_follower_gives_the_rows_of_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_follower_reads_the_partitions_of_a_table() {
+    let nodes = Nodes::three(INSECURE).await;
+    let client = nodes.client(1).await;
+    let table = "CREATE TABLE t (k int PRIMARY KEY) PARTITION BY LIST (k);
+                 CREATE TABLE one PARTITION OF t FOR VALUES IN (1); CREATE TABLE rest PARTITION OF t DEFAULT;
+                 INSERT INTO t VALUES (1), (2), (3)";
+    value(&client, table).await;
+    value(&client, "SET phantom.read_from = follower").await;
+    let queries = [
+        ("SELECT k FROM t WHERE k = 2", "2"),
+        ("SELECT sum(k) FROM t", "6"),
+        ("SELECT sum(k) OVER () FROM t LIMIT 1", "6"),
+    ];
+    for (query, answer) in queries {
+        let before = follower_reads(&nodes);
+        comes(query, async || {
+            assert_eq!(value(&client, query).await, answer);
+            (follower_reads(&nodes) > before).then_some(())
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_largest_rows_reach_the_followers() {
     let mut nodes = Nodes::three(INSECURE).await;
     nodes.value(1, "CREATE TABLE t (k int PRIMARY KEY, pad text)").await;
