@@ -57,9 +57,10 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
     assert!(plan.contains("Subplans Removed: 9") && plan.contains("on day_0 day_1"), "{plan}");
 
     client.batch_execute("set phantom.executor = relational").await.unwrap();
-    for (query, answer, partitions) in by_values {
+    for (query, answer, partitions) in by_values.into_iter().chain(by_order.into_iter().take(2)) {
         assert_eq!(read(&client, query).await, (answer.to_owned(), partitions.to_owned()), "{query}");
     }
+    assert_eq!(read(&client, "select max(k) from day where v < 75").await, ("74".into(), "789".into()));
     let join = "explain select count(*) from day a join day b using (k)";
     assert!(!ask(&client, join).await.unwrap().concat().contains("Partitionwise"));
     client.batch_execute("set enable_partitionwise_join = on").await.unwrap();

@@ -70,7 +70,7 @@ pub use nested::{
     AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
 };
 pub(crate) use order::{CallOrder, compare_keys, row_key};
-pub(crate) use partitionwise::Partitionwise;
+pub(crate) use partitionwise::{FirstRows, Partitionwise};
 pub use portable::Portable;
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};

@@ -1,11 +1,15 @@
 //! Which queries can join and group one partition after the other: those in which rows of different partitions never meet.
-//! That needs tables with the same bounds, joined on their whole keys, and groups by a whole key.
+//! That needs tables with the same bounds, joined on their whole keys, and groups by a whole key. And which can stop
+//! after some partitions.
 
 use super::prune::is_same_order;
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, PartitionBound};
 use crate::info::SessionInfo;
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite};
+use crate::ir::{
+    Aggregate, CastKind, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SortKey,
+    rewrite,
+};
 use crate::registry::Registry;
 use crate::table::{IndexSource, Partitions};
 use crate::{Oid, Result};
@@ -56,6 +60,51 @@ impl Partitionwise {
             (is_join || groups) && keys.link(query.from.iter().collect(), query.filter.iter().collect());
         Ok(fits.then(|| keys.numbers()).flatten().map(|numbers| Partitionwise { numbers, groups }))
     }
+}
+
+/// A query over one family that needs only its first rows in some order: for LIMIT, or for `min` or `max`.
+pub(crate) struct FirstRows {
+    pub(crate) range: FromIndex,
+    pub(crate) table: Oid,
+    pub(crate) order: Vec<SortKey>,
+}
+
+impl FirstRows {
+    pub(crate) fn of(query: &Query) -> Option<FirstRows> {
+        let [FromItem::Range(range)] = query.from[..] else { return None };
+        let FromKind::Family(table) = &query.ranges[range.0 as usize].kind else { return None };
+        let mut calls = vec![];
+        let mut fits = is_plain(query)
+            && query.group_by.is_empty()
+            && query.grouping_sets.is_none()
+            && query.windows.is_empty()
+            && matches!(query.distinct, Distinct::No);
+        query.for_each_expr(&mut |e| {
+            e.walk(&mut |e| match &e.kind {
+                ExprKind::Aggregate(call) => calls.push(&**call),
+                // Values of a query around it rule partitions out in another way.
+                ExprKind::SetCall { .. } | ExprKind::Param(_) => fits = false,
+                _ => {}
+            });
+        });
+        let order = match calls[..] {
+            [] if !query.aggregated && query.having.is_none() => query.order_by.clone(),
+            [call] if query.aggregated => vec![end_of(call)?],
+            _ => return None,
+        };
+        (fits && !order.is_empty()).then(|| FirstRows { range, table: table.oid(), order })
+    }
+}
+
+/// The order whose first value an aggregate is.
+fn end_of(call: &Aggregate) -> Option<SortKey> {
+    let ([value], None) = (&call.args[..], &call.filter) else { return None };
+    let name = Registry::get().proc(call.function)?.name;
+    matches!(name, "min" | "max").then(|| SortKey {
+        expr: value.clone(),
+        descending: name == "max",
+        nulls_first: false,
+    })
 }
 
 /// Whether nothing in it would be computed anew for each partition.

@@ -1,9 +1,11 @@
 //! Joins and groups partition by partition (`plan::partitionwise`): one plan runs again and again, and each time its scans
-//! read the partitions whose turn it is. So its hash tables hold the rows of one partition.
+//! read the partitions whose turn it is. So its hash tables hold the rows of one partition, and a query for
+//! the first rows in the order of the key ends with the partition that has the last of them.
 
 use super::leaf::adapt_df;
 use crate::Oid;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use datafusion::arrow::array::RecordBatch;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
@@ -16,16 +18,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 #[derive(Debug)]
 pub(super) struct Turns {
-    /// Of the partitions directly below the tables that are named.
+    /// Of partitions, and so of all below them.
     numbers: FxHashMap<Oid, usize>,
+    /// No turn begins once those behind number 0 have given so many rows.
+    enough: usize,
     /// Those in which a scan has something to read.
     needed: Mutex<BTreeSet<usize>>,
     current: AtomicUsize,
 }
 
 impl Turns {
-    pub(super) fn new(numbers: FxHashMap<Oid, usize>) -> Arc<Turns> {
-        Arc::new(Turns { numbers, needed: Mutex::default(), current: AtomicUsize::new(0) })
+    pub(super) fn new(numbers: FxHashMap<Oid, usize>, enough: usize) -> Arc<Turns> {
+        Arc::new(Turns { numbers, enough, needed: Mutex::default(), current: AtomicUsize::new(0) })
     }
 
     /// The turn of a member of the family of `named`, which is needed from now on.
@@ -36,7 +40,10 @@ impl Turns {
         catalog: &CatalogSnapshot,
     ) -> Option<usize> {
         let line = std::iter::once(member).chain(catalog.partitioned_above(member));
-        let turn = *self.numbers.get(&line.take_while(|table| table.oid != named).last()?.oid)?;
+        let turn = *line
+            .take_while(|table| table.oid != named)
+            .filter_map(|table| self.numbers.get(&table.oid))
+            .last()?;
         self.needed.lock().insert(turn);
         Some(turn)
     }
@@ -52,9 +59,17 @@ impl Turns {
         context: Arc<TaskContext>,
     ) -> SendableRecordBatchStream {
         let (schema, needed) = (plan.schema(), self.needed.lock().clone());
+        let (found, enough) = (Arc::new(AtomicUsize::new(0)), self.enough);
+        let seen = found.clone();
+        let needed = needed.into_iter().take_while(move |_| seen.load(Ordering::Relaxed) < enough);
         let each = stream::iter(needed).map(move |turn| {
             self.current.store(turn, Ordering::Release);
-            reset_plan_states(plan.clone()).and_then(|plan| execute_stream(plan, context.clone()))
+            let found = found.clone();
+            let count = move |batch: &RecordBatch| {
+                found.fetch_add(if turn == 0 { 0 } else { batch.num_rows() }, Ordering::Relaxed);
+            };
+            let rows = reset_plan_states(plan.clone()).and_then(|plan| execute_stream(plan, context.clone()));
+            rows.map(|rows| rows.inspect_ok(count))
         });
         adapt_df(schema, each.try_flatten())
     }

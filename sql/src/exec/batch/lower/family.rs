@@ -8,7 +8,7 @@ use crate::exec::batch::scan::{Counts, Family, Member};
 use crate::exec::batch::turns::Turns;
 use crate::exec::batch::unary::Work;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
-use crate::plan::{Access, Partitionwise, Pruning, Reached, TableSize, in_member, table_size};
+use crate::plan::{Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, in_member, table_size};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use datafusion::logical_expr::LogicalPlanBuilder;
@@ -58,13 +58,30 @@ impl Lowerer {
     pub(super) fn grouped_rows(&mut self, query: &mut Query, pins: Pins) -> Result<Rel> {
         let wise = Partitionwise::of(query, &self.env.catalog, &self.env.info)?.filter(|_| pins.is_empty());
         let groups_too = wise.as_ref().is_some_and(|wise| wise.groups);
-        let turns = wise.map(|wise| Turns::new(wise.numbers));
+        let turns = match wise {
+            Some(wise) => Some(Turns::new(wise.numbers, usize::MAX)),
+            None if pins.is_empty() => self.up_to_enough(query)?,
+            None => None,
+        };
         let mut rel = self.from_where(query, pins, turns.clone())?;
         rel = self.in_turns(rel, turns.clone().filter(|_| !groups_too))?;
         if query.aggregated || !query.group_by.is_empty() || query.having.is_some() {
             rel = self.group(rel, query)?;
         }
         self.in_turns(rel, turns.filter(|_| groups_too))
+    }
+
+    /// Turns in the order in which a query wants rows, if it wants the first ones only.
+    fn up_to_enough(&self, query: &Query) -> Result<Option<Arc<Turns>>> {
+        let Some(FirstRows { range, table, order }) = FirstRows::of(query) else { return Ok(None) };
+        let Some(enough) = (if query.aggregated { Some(1) } else { self.most_rows(query)? }) else {
+            return Ok(None);
+        };
+        let runs = Pruning::new(&self.env.catalog, table, range, &[])?.runs(&order, &self.env.eval(&[]))?;
+        let is_ordered = runs.len() > 2;
+        let numbers =
+            runs.into_iter().zip(0..).flat_map(|(run, at)| run.into_iter().map(move |member| (member, at)));
+        Ok(is_ordered.then(|| Turns::new(numbers.collect(), enough)))
     }
 
     fn in_turns(&self, rel: Rel, turns: Option<Arc<Turns>>) -> Result<Rel> {
