@@ -4,7 +4,7 @@
 //! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
-//! - `call`: functions, `user_call`, `inline`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
 //! - `mention`: the places of literals and type names in definitions.
 //! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types; `collation` and
@@ -20,6 +20,7 @@
 mod aggregate;
 mod allowed;
 mod assign;
+pub(crate) mod body;
 mod call;
 mod coerce;
 mod collation;
@@ -110,8 +111,16 @@ pub struct ParamTypes {
     types: Vec<Oid>,
     /// What they are called: the variables of PL/pgSQL.
     names: Vec<NamedParam>,
-    /// A name that is a column's, too, means the column; otherwise it is refused.
-    columns_first: bool,
+    conflict: NameConflict,
+}
+
+/// What a name means that is a parameter's and a column's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum NameConflict {
+    #[default]
+    Refused,
+    Column,
+    Variable,
 }
 
 /// What the parameter is called that holds the rows of REFERENCING … TABLE: no variable has a blank in its name.
@@ -140,12 +149,16 @@ impl ParamTypes {
     /// Parameters that a statement may also find by name.
     pub fn named(params: Vec<NamedParam>) -> ParamTypes {
         let types = params.iter().map(|param| param.ty).collect();
-        ParamTypes { types, names: params, columns_first: false }
+        ParamTypes { types, names: params, conflict: NameConflict::Refused }
     }
 
     /// The arguments of a function in SQL: columns go before those of their names.
     pub(crate) fn behind_columns(self) -> ParamTypes {
-        ParamTypes { columns_first: true, ..self }
+        ParamTypes { conflict: NameConflict::Column, ..self }
+    }
+
+    pub(crate) fn before_columns(self) -> ParamTypes {
+        ParamTypes { conflict: NameConflict::Variable, ..self }
     }
 
     /// The newest variable of that name.
@@ -438,6 +451,21 @@ pub(crate) fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) 
     })
 }
 
+/// `$1` assigned to another type; `None`: no cast is for that.
+pub(crate) fn bind_assignment(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    from: Oid,
+    to: TypeRef,
+) -> Result<Option<Expr>> {
+    let mut params = ParamTypes::declared(&[from]);
+    let mut binder = Binder::new(catalog, &session.search_path, session, &mut params, "");
+    binder.push_level();
+    let value = Expr::new(ExprKind::Param(1), binder.ty(from));
+    let can = binder.can_coerce(from, to.oid, crate::registry::CastContext::Assignment);
+    can.then(|| binder.assign(value, to, None)).transpose()
+}
+
 /// Binds the WHEN of a trigger: `old` is range 0, `new` range 1.
 pub(crate) fn bind_trigger_condition(
     catalog: &CatalogSnapshot,
@@ -485,6 +513,11 @@ pub(crate) fn trigger_condition(
 /// The type that a type name means.
 pub fn resolve_type(cx: &mut BindContext<'_>, name: &ast::DataType) -> Result<TypeRef> {
     Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").type_name(name)
+}
+
+/// The type of `table.column`.
+pub(crate) fn resolve_column_type(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> Result<TypeRef> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").column_type(name)
 }
 
 /// The relation that a name means: 42P01 with the name's place when there is none.

@@ -311,6 +311,12 @@ impl CatalogSnapshot {
         extension::bringing(object).is_none_or(|known| self.extension(known.name).is_some())
     }
 
+    /// The functions of a name, in all schemas.
+    pub(crate) fn functions_of_name(&self, name: &str) -> Vec<&FunctionDescriptor> {
+        let named = self.functions.iter().filter(|((_, own), _)| own == name);
+        named.flat_map(|(_, oids)| oids).filter_map(|oid| self.function(*oid)).collect()
+    }
+
     /// The functions of that name in a schema.
     pub fn functions_named(&self, schema: Oid, name: &str) -> impl Iterator<Item = &FunctionDescriptor> {
         let found = self.functions.get(&(schema, name.to_owned()));

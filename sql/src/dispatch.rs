@@ -167,6 +167,7 @@ impl Execution {
             Ok(progress) => cx.info.settle().await.map(|()| progress),
             failed => failed,
         };
+        cx.take_notices();
         let stored = store_set(cx).await;
         let progress = progress.and_then(|progress| stored.map(|()| progress));
         let progress = match is_first && self.state.is_untouched() {

@@ -6,13 +6,14 @@
 //! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
-//! `domain`: the checks of domains.
+//! `domain`: the checks of domains. `routine`: the bodies of the user's functions.
 
 mod builtin;
 mod call;
 mod compile;
 mod domain;
 mod eval;
+pub mod routine;
 pub(crate) mod set_function;
 mod special;
 

@@ -3,8 +3,8 @@
 //!
 //! - `role`: whom it may act as; `behalf`: the picture that an owner has of it.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
-//! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: cursors of functions;
-//!   `scroll`: their rows. `usage`: its counters.
+//! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: its cursors;
+//!   `scroll`: their rows. `usage`: its counters. `outlook`: what texts mean to it.
 
 mod behalf;
 pub mod effects;
@@ -12,12 +12,14 @@ pub mod identity;
 pub(crate) mod kept;
 pub mod locks;
 pub(crate) mod opened;
+mod outlook;
 pub(crate) mod role;
 pub(crate) mod scroll;
 mod sequences;
 mod usage;
 
 pub use behalf::Behalf;
+pub(crate) use outlook::Outlook;
 
 use crate::catalog::CatalogSnapshot;
 use crate::kernels::random::Random;

@@ -44,7 +44,7 @@ mod tables;
 
 pub(crate) use crate::bind::conjuncts_of;
 pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
-pub(crate) use body::{Bodies, RoutineBody};
+pub(crate) use body::Bodies;
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
 pub(crate) use choose::may_be_short;
@@ -54,7 +54,7 @@ pub use effort::Effort;
 pub(crate) use explain::scan::{Shown, scan};
 pub(crate) use family_read::{FamilyRead, MemberRead, in_member};
 pub use family_select::FamilySelect;
-pub(crate) use inner::{Plans, plan_inner};
+pub(crate) use inner::{Planned, Plans, plan_inner};
 pub(crate) use key_subquery::in_list;
 pub(crate) use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,

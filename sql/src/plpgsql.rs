@@ -1,14 +1,14 @@
-//! PL/pgSQL: `DO`, functions and triggers.
+//! Bodies that run statements: `DO`, functions, procedures and triggers.
 //!
-//! A body's tree comes from `parse::plpgsql`, its variables are `exec::access::Variables`.
+//! `parse::plpgsql` makes a program of a body's text, and the machine of `expr::routine` runs it as far as it only computes.
+//! Here is the driver that does the rest in the session's transaction.
 //!
-//! - `run`: the steps, one after the other. Every piece of SQL runs as a statement of the session's
-//!   transaction, with the variables as parameters that the binder finds by name. `run/answer`: what a function gives back.
-//! - `error`: the messages and codes of RAISE.
-//! - `ending`: COMMIT and ROLLBACK in a body.
+//! - `run`: from one stop of the machine to the next, with savepoints for handlers.
+//! - `ending`: COMMIT and ROLLBACK in a body. `trigger`: what the function of a trigger finds.
 
 mod ending;
-mod error;
 mod run;
+mod trigger;
 
-pub(crate) use run::{call, declared_type};
+pub(crate) use run::{Body, call};
+pub(crate) use trigger::fire;

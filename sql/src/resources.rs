@@ -1,7 +1,8 @@
 //! Memory and threads that all statements of a node share.
 //!
 //! - `engine`: DataFusion's runtime and threads; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
-//! - `memory`: the one pool; `columns`: what scans keep in it; `held`: rows that statements keep for later.
+//! - `memory`: the one pool; `columns`: what scans keep in it; `held`: rows that statements keep for later;
+//!   `spool`: those that go to a file when they are many.
 //! - `aside`: where work runs that may compute for long.
 
 pub mod aside;
@@ -11,8 +12,10 @@ pub(crate) mod error;
 mod held;
 pub(crate) mod memory;
 mod push_down;
+mod spool;
 
 pub use aside::Aside;
 pub use engine::Engine;
 pub use engine::STACK;
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};
+pub(crate) use spool::Spool;

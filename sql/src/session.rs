@@ -9,7 +9,7 @@
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
 //!   `image`: what moves to another node.
-//! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`, `cursor`: what they keep by name.
+//! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
@@ -20,8 +20,7 @@ mod alone;
 mod call;
 mod constraints;
 mod copy;
-pub mod cursor;
-mod databases;
+pub mod databases;
 mod deferred;
 mod ending;
 mod execute;

@@ -2,7 +2,7 @@
 
 use super::{KernelContext, Table, args};
 use sql_types::types::datetime::{MICROS_PER_DAY, zone};
-use sql_types::types::{Datum, compare};
+use sql_types::types::{Datum, compare, opaque};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::cmp::Ordering;
 
@@ -54,6 +54,39 @@ macro_rules! mixed {
 
 /// Rows, field by field: 42804 once fields of different types meet, or one row has more of them.
 fn compare_rows(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
+    compare_fields(cx, args, compare)
+}
+
+/// `*<` and its kin: rows by the bytes of their fields.
+fn compare_images(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
+    compare_fields(cx, args, |_, a, b| (a.is_null(), image(a)).cmp(&(b.is_null(), image(b))))
+}
+
+/// What fits into a word is in the order of that word without a sign, texts in that of their bytes.
+fn image(value: &Datum) -> Vec<u8> {
+    let word = match value {
+        Datum::Int2(v) => i64::from(*v),
+        Datum::Int4(v) | Datum::Date(v) => i64::from(*v),
+        Datum::Int8(v) | Datum::Time(v) | Datum::Timestamp(v) => *v,
+        Datum::Float4(v) => i64::from(v.to_bits().cast_signed()),
+        Datum::Float8(v) => v.to_bits().cast_signed(),
+        Datum::Oid(v) => i64::from(v.0),
+        Datum::Text(text) => return text.as_bytes().to_vec(),
+        Datum::Bytes(bytes) => return bytes.to_vec(),
+        other => {
+            let mut bytes = vec![];
+            opaque::encode(other, &mut bytes);
+            return bytes;
+        }
+    };
+    word.to_be_bytes().to_vec()
+}
+
+fn compare_fields(
+    cx: &KernelContext<'_>,
+    args: &[Datum],
+    compare: fn(Oid, &Datum, &Datum) -> Ordering,
+) -> Result<Ordering> {
     let (Datum::Record(left), Datum::Record(right)) = (&args[0], &args[1]) else {
         return Err(SqlError::internal("rows compared with something else"));
     };
@@ -296,6 +329,13 @@ pub const TABLE: Table = &[
     operator!("array_le", ANYARRAY, is_le),
     operator!("array_gt", ANYARRAY, is_gt),
     operator!("array_ge", ANYARRAY, is_ge),
+    ("record_image_eq", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_eq()))),
+    ("record_image_ne", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_ne()))),
+    ("record_image_lt", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_lt()))),
+    ("record_image_le", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_le()))),
+    ("record_image_gt", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_gt()))),
+    ("record_image_ge", |cx, args| Ok(Datum::Bool(compare_images(cx, args)?.is_ge()))),
+    ("btrecordimagecmp", |cx, args| Ok(Datum::Int4(compare_images(cx, args)? as i32))),
     ("record_eq", |cx, args| Ok(Datum::Bool(compare_rows(cx, args)?.is_eq()))),
     ("record_ne", |cx, args| Ok(Datum::Bool(compare_rows(cx, args)?.is_ne()))),
     ("record_lt", |cx, args| Ok(Datum::Bool(compare_rows(cx, args)?.is_lt()))),

@@ -94,6 +94,11 @@ impl Binder<'_> {
         if let (Some(from), Some(to)) = (self.element_of(from), self.element_of(to))
             && !is_vector
         {
+            // Such arrays are read from their text, which checks each element.
+            let [from, to] = [from, to].map(|element| self.base_type(TypeRef::of(element)).oid);
+            if from == to || from == Oid::RECORD && self.catalog.is_row_type(to) {
+                return Some(CastKind::ArrayElements(ArrayElementCast::InOut));
+            }
             return Some(match self.pathway(from, to, context)? {
                 // Elements are cast where no body can run.
                 CastKind::Function(f) if f >= Oid::FIRST_USER => return None,

@@ -1,12 +1,14 @@
 //! Names: what a query level shows, and finding columns and relations in it and around it.
 
 use super::Binder;
+use super::NameConflict;
 use super::coerce::place;
 use super::row_key::record_of;
 use crate::catalog::{Descriptor, virtual_named, virtual_table_by_oid};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Offset, Query};
 use crate::oid::derived::row_type;
 use crate::parse::lexer::offset_of;
+use crate::parse::plpgsql::program::qualified;
 use crate::privilege::object::{denied, require_schema};
 use crate::types::{TypeRef, record};
 use crate::words::{ObjectKind, Privileges};
@@ -257,7 +259,8 @@ impl Binder<'_> {
     fn unqualified(&mut self, name: &Ident) -> Result<Expr> {
         let at = offset_of(name.span);
         match (self.find_column(&name.value, at)?, self.variable(&name.value, at)) {
-            (Some(found), Some(_)) if self.params.columns_first => return Ok(found),
+            (Some(found), Some(_)) if self.params.conflict == NameConflict::Column => return Ok(found),
+            (Some(_), Some(found)) if self.params.conflict == NameConflict::Variable => return Ok(found),
             (Some(_), Some(_)) => {
                 return Err(ambiguous(&name.value, at)
                     .with_detail("It could refer to either a PL/pgSQL variable or a table column."));
@@ -364,7 +367,12 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
         }
         let Some((up, index)) = self.find_item(&table.value) else {
-            let variable = self.variable_field(&table.value, &name.value, at);
+            let labelled = qualified(&parts[0].value, &parts[1].value);
+            let variable = match parts.len() {
+                2 => self.variable(&labelled, at).map(Ok),
+                _ => self.variable_field(&labelled, &name.value, at),
+            };
+            let variable = variable.or_else(|| self.variable_field(&table.value, &name.value, at));
             return variable.unwrap_or_else(|| Err(self.missing_from(&table.value, at)));
         };
         if parts.len() > 2 && !self.schema_matches(up, index, &parts[parts.len() - 3].value) {

@@ -30,14 +30,19 @@ impl Binder<'_> {
             _ => each_array(call(name, args)),
         };
         let named = alias.filter(|a| mark_of(&a.name) != Some(FUNCTION));
-        let several = calls.len() > 1;
+        let several = calls.iter().filter(|call| !is_definition(call)).count() > 1;
         let mut functions = Vec::with_capacity(calls.len());
-        for call in calls {
+        let mut calls = calls.into_iter().peekable();
+        while let Some(call) = calls.next() {
+            let defined = match calls.next_if(is_definition) {
+                Some(list) => self.listed_columns(&list)?,
+                None => self.defined_columns(alias)?,
+            };
             let called = call.name.0.last().and_then(|p| p.as_ident());
             let called = called.map(|i| i.value.clone()).unwrap_or_default();
             let shown = named.filter(|_| !several).map_or(called, |a| a.name.value.clone());
             let bound = self.expr_in(Clause::From, &ast::Expr::Function(call))?;
-            functions.push(self.table_function(bound, &shown, alias)?);
+            functions.push(self.table_function(bound, &shown, defined)?);
         }
         let own = own.filter(|i| mark_of(i).is_none()).map(|i| i.value.clone());
         let shown = named.map_or_else(|| own.unwrap_or_default(), |a| a.name.value.clone());
@@ -53,9 +58,17 @@ impl Binder<'_> {
 
     /// The columns that a function gives: its OUT arguments, a row type's, those of a definition, or
     /// its value.
-    fn table_function(&self, call: Expr, shown: &str, alias: Option<&TableAlias>) -> Result<TableFunction> {
-        let defined = self.defined_columns(alias)?;
+    fn table_function(
+        &self,
+        call: Expr,
+        shown: &str,
+        defined: Vec<(String, TypeRef)>,
+    ) -> Result<TableFunction> {
         let outs = self.out_columns(&call);
+        if outs.len() > 1 && !defined.is_empty() {
+            let message = "a column definition list is redundant for a function with OUT parameters";
+            return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), call.at));
+        }
         if outs.len() > 1 {
             return Ok(TableFunction { call, columns: outs, spread: true });
         }
@@ -88,6 +101,20 @@ impl Binder<'_> {
         typed.map(|(name, ty)| Ok((name, self.type_name(ty)?))).collect()
     }
 
+    /// `AS (column type, …)` behind a call in ROWS FROM.
+    fn listed_columns(&self, list: &ast::Function) -> Result<Vec<(String, TypeRef)>> {
+        let ast::FunctionArguments::List(list) = &list.args else { return Ok(vec![]) };
+        let column = |arg: &FunctionArg| match arg {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Cast { expr, data_type, .. }))
+                if let ast::Expr::Identifier(name) = &**expr =>
+            {
+                Ok((name.value.clone(), self.type_name(data_type)?))
+            }
+            _ => Err(SqlError::new(SqlState::SYNTAX_ERROR, "a column definition takes a name and a type")),
+        };
+        list.args.iter().map(column).collect()
+    }
+
     /// The OUT arguments of the function that `call` calls.
     pub(super) fn out_columns(&self, call: &Expr) -> Vec<(String, TypeRef)> {
         let (ExprKind::SetCall { function, args } | ExprKind::Call { function, args, .. }) = &call.kind
@@ -95,6 +122,9 @@ impl Binder<'_> {
             return Vec::new();
         };
         if let Some(function) = self.catalog.function(*function) {
+            let have: Vec<Oid> = args.iter().map(|arg| arg.ty.oid).collect();
+            let concrete = self.with_concrete_types(function, &have, None).ok().flatten();
+            let function = concrete.as_ref().unwrap_or(function);
             return function.columns.iter().map(|c| (c.name.clone(), self.base_type(c.ty))).collect();
         }
         let row = Registry::get().proc(*function);
@@ -132,6 +162,11 @@ fn call(name: &ObjectName, args: &[FunctionArg]) -> ast::Function {
         null_treatment: None,
         over: None,
     }
+}
+
+/// Whether a member of ROWS FROM defines the columns of the one before it.
+fn is_definition(call: &ast::Function) -> bool {
+    call.name.0.last().and_then(|part| part.as_ident()).is_some_and(|name| mark_of(name) == Some(FUNCTION))
 }
 
 /// `unnest` of several arrays is one call for each.

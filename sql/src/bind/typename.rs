@@ -5,6 +5,7 @@ use super::coerce::vector_element;
 use super::names::Names;
 use crate::catalog::TypeDefinition;
 use crate::parse::lexer::offset_of;
+use crate::parse::rewrite::OF_COLUMN;
 use crate::registry::Registry;
 use crate::types::{TypeRef, typmod_in};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -68,6 +69,9 @@ impl Binder<'_> {
                 | ArrayElemTypeDef::AngleBracket(element)
                 | ArrayElemTypeDef::Parenthesis(element),
             ) => self.array_type(element),
+            DataType::Custom(name, modifiers) if modifiers[..] == [OF_COLUMN] => {
+                self.column_type(name).map(|ty| TypeRef { typmod: -1, ..ty })
+            }
             DataType::Custom(name, modifiers) => self.custom_type(name, modifiers),
             other => self.named(&other.to_string().to_ascii_lowercase(), None),
         }
@@ -86,6 +90,28 @@ impl Binder<'_> {
                 format!("could not find array type for data type {}", self.type_label(element.oid)),
             )),
         }
+    }
+
+    /// `table.column%TYPE`.
+    pub(super) fn column_type(&self, column: &ObjectName) -> Result<TypeRef> {
+        let mut table = column.clone();
+        let name = table
+            .0
+            .pop()
+            .and_then(|part| part.as_ident().map(|ident| ident.value.clone()))
+            .unwrap_or_default();
+        if table.0.is_empty() {
+            let message = format!("improper %TYPE reference (too few dotted names): {name}");
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        let found = self.relation(&table)?;
+        let shape = self.catalog.row_shape(crate::oid::derived::row_type(found.oid()));
+        let field =
+            shape.and_then(|shape| Some(shape.fields[shape.names.iter().position(|known| *known == name)?]));
+        field.map(|field| field.ty).ok_or_else(|| {
+            let message = format!("column \"{name}\" of relation \"{}\" does not exist", found.name());
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+        })
     }
 
     fn custom_type(&self, name: &ObjectName, modifiers: &[String]) -> Result<TypeRef> {

@@ -1,5 +1,6 @@
 //! Calls of the user's functions: the arguments of one, defaults included, and what stands in the query for it.
 
+use super::body::{needs_session, only_computes};
 use super::coerce::{is_polymorphic, place};
 use super::resolve::Candidate;
 use super::scope::Clause;
@@ -191,8 +192,8 @@ impl<'a> Binder<'a> {
             // A definition is computed where no statement can run.
             let is_kept = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
-                Some(value) if !is_kept || !runs_statements(&value) => return Ok(value),
-                _ if is_kept => {
+                Some(value) if !is_kept || !needs_session(self.catalog, &value) => return Ok(value),
+                _ if is_kept && !only_computes(self.catalog, function) => {
                     let what = format!("calling {}() in a definition", function.name);
                     return Err(place(SqlError::not_built(what), at));
                 }

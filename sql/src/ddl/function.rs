@@ -3,11 +3,13 @@
 use super::binding::{bind_text, resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
 use super::{change, routine, stored, temporary};
+use crate::bind::body::program_of;
+use crate::bind::is_polymorphic;
 use crate::bind::{Names, SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
 use crate::exec::access::ExecContext;
+use crate::expr::routine::extra_check;
 use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
-use crate::parse::parse_function;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -115,8 +117,6 @@ pub(super) fn described(
         let message = "SQL functions cannot return type trigger";
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     }
-    // A body that cannot run is refused here, as far as its text tells.
-    parse_function(create.language, &create.body)?;
     let mut function = FunctionDescriptor {
         is_procedure: create.is_procedure,
         variadic,
@@ -128,9 +128,69 @@ pub(super) fn described(
         ..internal((schema, name), args, returns, &create.body, cx)
     };
     routine::take_over(&create.options, &mut function, cx)?;
+    check_polymorphic(&function, cx)?;
+    if cx.info.settings.get("check_function_bodies").is_none_or(|value| value == "on") {
+        check_body(&function, cx)?;
+    }
     // The body could not run either.
     cx.info.under_settings(&function.settings, cx.txn.catalog().snapshot())?;
     Ok(function)
+}
+
+/// Refuses a body that cannot run, as far as its text tells.
+fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    let program = program_of(function)?;
+    let Some(setting) = extra_check(cx.info, "shadowed_variables") else { return Ok(()) };
+    for name in &program.shadowing {
+        let message = format!("variable \"{name}\" shadows a previously defined variable");
+        let error = SqlError::new(SqlState::DUPLICATE_ALIAS, message);
+        if setting == "extra_errors" {
+            return Err(error);
+        }
+        cx.warning(error);
+    }
+    Ok(())
+}
+
+/// 42P13 for a polymorphic result whose type no argument tells.
+fn check_polymorphic(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+    const FAMILIES: [&[Oid]; 4] = [
+        &[Oid::ANYRANGE, Oid::ANYMULTIRANGE],
+        &[Oid::ANYCOMPATIBLERANGE, Oid::ANYCOMPATIBLEMULTIRANGE],
+        &[Oid::ANYELEMENT, Oid::ANYARRAY, Oid::ANYNONARRAY, Oid::ANYENUM, Oid::ANYRANGE, Oid::ANYMULTIRANGE],
+        &[
+            Oid::ANYCOMPATIBLE,
+            Oid::ANYCOMPATIBLEARRAY,
+            Oid::ANYCOMPATIBLENONARRAY,
+            Oid::ANYCOMPATIBLERANGE,
+            Oid::ANYCOMPATIBLEMULTIRANGE,
+        ],
+    ];
+    let results = [function.returns].into_iter().chain(function.columns.iter().map(|column| column.ty));
+    for result in results.map(|ty| ty.oid).filter(|ty| is_polymorphic(*ty)) {
+        let Some(family @ [rest @ .., last]) = FAMILIES.into_iter().find(|family| family.contains(&result))
+        else {
+            continue;
+        };
+        if function.args.iter().any(|arg| family.contains(&arg.ty.oid)) {
+            continue;
+        }
+        let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+        let name = |ty: &Oid| names.format_type(*ty, -1);
+        let (first, comma) =
+            (rest.iter().map(name).collect::<Vec<_>>().join(", "), if rest.len() > 1 { "," } else { "" });
+        let detail = format!(
+            "A result of type {} requires at least one input of type {first}{comma} or {}.",
+            name(&result),
+            name(last)
+        );
+        return Err(SqlError::new(
+            SqlState::INVALID_FUNCTION_DEFINITION,
+            "cannot determine result data type",
+        )
+        .with_detail(detail));
+    }
+    Ok(())
 }
 
 /// An immutable function whose work the server does, without its OID.

@@ -158,7 +158,11 @@ fn check_condition(
     }
     match fault {
         Some(fault) => Err(fault),
-        None if query.targets.iter().any(|target| crate::bind::runs_statements(&target.expr)) => {
+        None if query
+            .targets
+            .iter()
+            .any(|target| crate::bind::body::needs_session(cx.txn.catalog().snapshot(), &target.expr)) =>
+        {
             Err(SqlError::not_built("a function that runs statements in the condition of a trigger"))
         }
         None => trigger_condition(table, query).map(|_| ()),

@@ -1,9 +1,8 @@
 //! Statements without a plan: changes of the catalog, sagas' definitions and DO.
 
-use crate::exec::access::{ExecContext, Variables};
+use crate::exec::access::ExecContext;
 use crate::log::audit::Entry;
-use crate::parse::{self, Body, Definition, Statement};
-use crate::plan::RoutineBody;
+use crate::parse::{Body, Definition, Statement};
 use crate::{Result, ddl, plpgsql, saga};
 
 /// Runs one; its command tag.
@@ -11,8 +10,8 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
     if let Body::Definition(definition) = &statement.body
         && let Definition::Do(text) = &**definition
     {
-        let body = RoutineBody::new(parse::plpgsql::parse(text)?);
-        return plpgsql::call(None, &body, Variables::default(), None, cx).await.map(|_| "DO".into());
+        let body = plpgsql::Body::of_block(text, cx)?;
+        return plpgsql::call(body, cx).await.map(|_| "DO".into());
     }
     let entry = Entry::begin(statement, cx.info);
     let ran = define(statement, cx).await;

@@ -1,12 +1,13 @@
 //! What the executors call to run a statement or a function inside of their own.
 
 use super::function::call_function;
-use super::start;
+use super::{Execution, start};
 use crate::Result;
 use crate::cancel::CancelToken;
 use crate::error::Notice;
-use crate::exec::access::{ExecContext, Progress, Returned, RowSink, Runner, TxnHandle, Variables};
+use crate::exec::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
 use crate::info::SessionInfo;
+use crate::kernels::set::Rows as Values;
 use crate::node::SqlNode;
 use crate::plan::{Plan, TriggerPlan};
 use crate::types::Datum;
@@ -43,13 +44,17 @@ impl Runner for Dispatcher {
         })
     }
 
+    fn start(&self, plan: &Arc<Plan>, params: Vec<Datum>) -> Box<dyn Running> {
+        Box::new(start(plan, params))
+    }
+
     fn call_function<'r>(
         &self,
         function: Oid,
         types: &'r [Oid],
         args: Vec<Datum>,
         cx: &'r mut ExecContext<'_>,
-    ) -> BoxFuture<'r, Result<Vec<Datum>>> {
+    ) -> BoxFuture<'r, Result<Values>> {
         Box::pin(call_function(function, types, args, cx))
     }
 
@@ -59,6 +64,17 @@ impl Runner for Dispatcher {
         variables: Variables,
         cx: &'r mut ExecContext<'_>,
     ) -> BoxFuture<'r, Result<Returned>> {
-        Box::pin(plpgsql::call(Some(plan.trigger.function), &plan.body, variables, None, cx))
+        Box::pin(plpgsql::fire(plan.trigger.function, variables, cx))
+    }
+}
+
+impl Running for Execution {
+    fn go_on<'r>(
+        &'r mut self,
+        cx: &'r mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &'r mut dyn RowSink,
+    ) -> BoxFuture<'r, Result<Progress>> {
+        Box::pin(self.run(cx, max_rows, sink))
     }
 }

@@ -1,7 +1,7 @@
 //! What all executors use.
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
-//!   constraints that wait for that. `sink`: where its rows go. `route`: on which node it runs.
+//!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
 //!   `tally`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
@@ -13,6 +13,7 @@
 mod behalf;
 mod catalog;
 mod context;
+pub(crate) mod cursor;
 pub(super) mod deferred;
 pub(crate) mod inner;
 pub(crate) mod large_object;
@@ -31,16 +32,17 @@ pub(crate) mod variables;
 pub(crate) use catalog::CatalogSource;
 pub use context::ExecContext;
 pub(crate) use context::check_domain;
+pub(crate) use cursor::Cursor;
 pub use deferred::{ConstraintState, Timing};
 pub(crate) use inner::{Answered, run_inner};
 pub(crate) use lock::{lock_relation, shown_writer};
 pub use read::TableReader;
 pub(crate) use route::is_for_follower;
-pub(crate) use runner::Runner;
+pub(crate) use runner::{Runner, Running};
 pub(crate) use search::AscendingSearch;
 pub(crate) use sink::AllRows;
 pub use sink::{Progress, RowSink};
 pub(crate) use tally::RowChange;
 pub(crate) use transaction::Steps;
 pub use transaction::{MayEnd, Savepoint, TxnHandle};
-pub(crate) use variables::{Answer, Record, Returned, Variables};
+pub(crate) use variables::{Caller, Record, Returned, Variables};

@@ -8,7 +8,7 @@
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
-//!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions.
+//!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
@@ -26,6 +26,7 @@ mod decimal;
 mod decode;
 mod env;
 mod explain;
+mod functions;
 mod in_order;
 mod init_plan;
 mod key;

@@ -1,7 +1,9 @@
 //! What a call of a function may know beside its arguments.
 
 use super::DomainRules;
+use super::routine::{BoundSql, Calls, Rows};
 use crate::bind::Names;
+use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::catalog::CollationProvider;
 use crate::expr::EvalContext;
@@ -10,6 +12,8 @@ use crate::info::effects::{Effect, SettingChange};
 use crate::kernels::Caller;
 use crate::kernels::KernelContext;
 use crate::kernels::random::Random;
+use crate::kernels::set::Rows as Values;
+use crate::parse::Piece;
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -23,21 +27,35 @@ pub struct CallContext<'a> {
     pub catalog: &'a CatalogSnapshot,
     /// Where the expression may call functions of the user.
     pub users: Option<&'a dyn UserFunctions>,
+    /// Where the expression stands in the body of one.
+    pub around: Option<&'a Calls<'a>>,
 }
 
-/// Runs functions of the user, which are statements, for an expression.
+/// Runs the statements of the user's functions for an expression.
 pub trait UserFunctions: std::fmt::Debug + Sync {
     /// The answers for arguments of the declared types: one, unless the function returns a set. Fails as it does.
-    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>>;
+    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values>;
+
+    /// The first `most` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
+    fn read(
+        &self,
+        function: Oid,
+        text: &Piece,
+        bound: &BoundSql,
+        params: &[Datum],
+        most: usize,
+    ) -> Result<Option<Rows>>;
+
+    fn cancel(&self) -> &CancelToken;
 }
 
 impl<'a> CallContext<'a> {
     pub fn new(session: &'a SessionInfo, catalog: &'a CatalogSnapshot) -> CallContext<'a> {
-        CallContext { session, fmt: &session.format, catalog, users: None }
+        CallContext { session, fmt: &session.format, catalog, users: None, around: None }
     }
 
-    /// Calls a function of the user.
-    pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>> {
+    /// Lets the session call a function of the user.
+    pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
         let users = self.users;
         let users =
             users.ok_or_else(|| SqlError::not_built("calling a user-defined function in this context"))?;
@@ -132,6 +150,6 @@ impl Caller for CallContext<'_> {
     fn query(&self, text: &str) -> Result<Vec<Datum>> {
         let users =
             self.users.ok_or_else(|| SqlError::not_built("a function that runs a query in this place"))?;
-        users.call(Oid::RUN_QUERY, &[Oid::TEXT], &[Datum::text(text)])
+        users.call(Oid::RUN_QUERY, &[Oid::TEXT], &[Datum::text(text)])?.collect()
     }
 }

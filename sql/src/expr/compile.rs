@@ -115,7 +115,7 @@ impl Compiler<'_> {
     fn call(&self, function: Oid, args: &[Expr], whole: &Expr) -> Result<Node> {
         if function.runs_statements() {
             let types = args.iter().map(|arg| arg.ty.oid).collect();
-            return Ok(Node::User { function, types, args: self.all(args)? });
+            return Ok(Node::User { function, types, args: self.all(args)?, site: Box::default() });
         }
         let callee = callee(function, args, whole.ty.oid).map_err(|e| match whole.at {
             Some(at) => e.at(at),

@@ -2,7 +2,7 @@
 
 use super::builtin::Builtin;
 use super::call::CallContext;
-use super::{DomainRules, special};
+use super::{DomainRules, routine, special};
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
 use crate::types::datum::FieldNames;
 use crate::types::{self, Coercion, Datum, Record, TypeRef};
@@ -58,6 +58,7 @@ pub(super) enum Node {
         function: Oid,
         types: Box<[Oid]>,
         args: Vec<Node>,
+        site: Box<routine::Site>,
     },
     /// Binary call on values that are not null: the common shape of comparisons and arithmetic.
     Call2 {
@@ -213,9 +214,8 @@ impl Evaluation<'_, '_> {
                 callee.invoke(self.cx, &args)
             }
             Node::Call { callee, args } => self.call(callee, &self.all(args, operand)?),
-            Node::User { function, types, args } => {
-                let args = self.all(args, operand)?;
-                Ok(self.cx.call.answers(*function, types, &args)?.pop().unwrap_or(Datum::Null))
+            Node::User { function, types, args, site } => {
+                routine::call(site, *function, types, &self.all(args, operand)?, &self.cx.call)
             }
             Node::Spread { callee, args, null_is_empty } => {
                 self.spread(callee, self.all(args, operand)?, *null_is_empty)

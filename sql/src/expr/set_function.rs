@@ -1,13 +1,15 @@
 //! Functions in FROM and set-returning ones in a select list: their rows over one row of slots.
 
 use super::builtin::{Builtin, set_returning};
+use crate::bind::bind_assignment;
 use crate::expr::{Compiled, EvalContext, Slots, compile};
 use crate::ir::{Expr, ExprKind, TableFunction};
 use crate::kernels::KernelContext;
 use crate::kernels::set::Rows;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use crate::words::FunctionLanguage;
+use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values of one call, in order.
 pub(super) type Values = Rows;
@@ -21,6 +23,8 @@ pub(crate) struct SetFunction {
     result: Oid,
     /// The columns that its values spread over; empty where a value is a column.
     columns: Vec<(String, TypeRef)>,
+    /// The user's function that it calls.
+    user: Option<Oid>,
 }
 
 #[derive(Debug)]
@@ -49,6 +53,7 @@ pub(crate) fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction>
             types: args.iter().map(|a| a.ty.oid).collect(),
             result: expr.ty.oid,
             columns: Vec::new(),
+            user: None,
         })
     };
     if function >= Oid::FIRST_USER {
@@ -68,13 +73,24 @@ pub(crate) fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction>
 
 fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
     let args = vec![compile(expr, slots)?];
-    Ok(SetFunction { kind: Kind::Scalar, args, types: Vec::new(), result: expr.ty.oid, columns: Vec::new() })
+    Ok(SetFunction {
+        kind: Kind::Scalar,
+        args,
+        types: Vec::new(),
+        result: expr.ty.oid,
+        columns: Vec::new(),
+        user: None,
+    })
 }
 
 /// Compiles a function in FROM, whose values may be rows of columns.
 pub(crate) fn table_function(function: &TableFunction, slots: Slots<'_>) -> Result<SetFunction> {
     let columns = if function.spread { function.columns.clone() } else { Vec::new() };
-    Ok(SetFunction { columns, ..set_function(&function.call, slots)? })
+    let user = match function.call.kind {
+        ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => Some(function),
+        _ => None,
+    };
+    Ok(SetFunction { columns, user, ..set_function(&function.call, slots)? })
 }
 
 impl SetFunction {
@@ -82,10 +98,8 @@ impl SetFunction {
     pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
         let args = self.args.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
         match self.kind {
-            Kind::Scalar => Ok(Box::new(args.into_iter().map(Ok))),
-            Kind::User(function) => {
-                Ok(Box::new(eval.call.answers(function, &self.types, &args)?.into_iter().map(Ok)))
-            }
+            Kind::Scalar => self.as_defined(Box::new(args.into_iter().map(Ok)), eval),
+            Kind::User(function) => self.as_defined(eval.call.answers(function, &self.types, &args)?, eval),
             Kind::Set { strict: true, returns_set, .. } if args.iter().any(Datum::is_null) => {
                 let rows = if returns_set { 0 } else { 1 };
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
@@ -97,6 +111,73 @@ impl SetFunction {
             }
         }
     }
+}
+
+impl SetFunction {
+    /// Records as rows of the columns that the query defines. The values of a function in SQL are assigned to them, any others
+    /// have to be of their types.
+    fn as_defined(&self, values: Values, eval: &EvalContext<'_>) -> Result<Values> {
+        let function = self.user.and_then(|oid| eval.call.catalog.function(oid));
+        let is_declared = function.map_or(self.user.is_some(), |function| !function.columns.is_empty());
+        if self.result != Oid::RECORD || self.columns.is_empty() || is_declared {
+            return Ok(values);
+        }
+        let wanted: Vec<TypeRef> =
+            self.columns.iter().map(|(_, ty)| eval.call.catalog.base_type(*ty)).collect();
+        let message = match function {
+            Some(function) if function.language == FunctionLanguage::Sql => {
+                return assigned(values, &wanted, eval);
+            }
+            Some(function) if function.returns_set => {
+                "structure of query does not match function result type"
+            }
+            Some(_) => "returned record type does not match expected record type",
+            None => "function return row and query-specified return row do not match",
+        };
+        Ok(Box::new(values.map(move |value| match value? {
+            Datum::Record(row) if !row.iter().map(|(ty, _)| *ty).eq(wanted.iter().map(|ty| ty.oid)) => {
+                Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
+            }
+            value => Ok(value),
+        })))
+    }
+}
+
+/// The rows of one query with their values assigned to other types.
+fn assigned(values: Values, wanted: &[TypeRef], eval: &EvalContext<'_>) -> Result<Values> {
+    let mut values = values.peekable();
+    let Some(Ok(Datum::Record(first))) = values.peek() else { return Ok(Box::new(values)) };
+    let given: Vec<Oid> = first.iter().map(|(ty, _)| *ty).collect();
+    if given.iter().copied().eq(wanted.iter().map(|ty| ty.oid)) && wanted.iter().all(|ty| ty.typmod < 0) {
+        return Ok(Box::new(values));
+    }
+    let mismatch = || {
+        SqlError::new(
+            SqlState::INVALID_FUNCTION_DEFINITION,
+            "return type mismatch in function declared to return record",
+        )
+    };
+    let cast = |(from, to): (&Oid, &TypeRef)| {
+        let bound = bind_assignment(eval.call.catalog, eval.call.session, *from, *to)?;
+        compile(&bound.filter(|_| given.len() == wanted.len()).ok_or_else(mismatch)?, &|_| None)
+    };
+    let casts = given.iter().zip(wanted).map(cast).collect::<Result<Vec<_>>>()?;
+    let mut rows = vec![];
+    for value in values {
+        let Datum::Record(row) = value? else {
+            rows.push(Datum::Null);
+            continue;
+        };
+        let mut fields = vec![];
+        for (((_, value), cast), ty) in row.iter().zip(&casts).zip(wanted) {
+            fields.push((
+                ty.oid,
+                cast.eval(&EvalContext { params: std::slice::from_ref(value), ..*eval }, &[])?,
+            ));
+        }
+        rows.push(Datum::record(fields));
+    }
+    Ok(Box::new(rows.into_iter().map(Ok)))
 }
 
 /// The rows of several calls side by side: short ones are filled up with nulls.

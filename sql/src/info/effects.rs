@@ -6,11 +6,13 @@ use super::role::NONE;
 use super::{SessionInfo, schemas_of};
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
+use crate::error::Notice;
 use crate::privilege::member::is_superuser;
 use crate::settings::{Live, take_over};
 use crate::words::Ending;
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Debug)]
 pub enum Effect {
@@ -36,7 +38,14 @@ pub struct SettingChange {
 
 /// What a statement asked for.
 #[derive(Debug, Default)]
-pub struct Effects(parking_lot::Mutex<Asked>);
+pub struct Effects {
+    asked: parking_lot::Mutex<Asked>,
+    /// Of functions that have run inside of an expression.
+    notices: parking_lot::Mutex<Vec<Notice>>,
+    /// Whether there may be settings, and notices: every call of a function asks, and every statement.
+    has_settings: AtomicBool,
+    has_notices: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct Asked {
@@ -74,11 +83,12 @@ impl Asked {
 
 impl Effects {
     pub fn ask(&self, effect: Effect) {
-        let mut asked = self.0.lock();
+        let mut asked = self.asked.lock();
         let change = match effect {
             Effect::Setting(change) => change,
             other => return asked.others.push(other),
         };
+        self.has_settings.store(true, Ordering::Release);
         // As with SET, what holds for the session ends what holds for the transaction.
         let stays = |old: &SettingChange| {
             !old.name.eq_ignore_ascii_case(&change.name) || (change.local && !old.local)
@@ -89,25 +99,40 @@ impl Effects {
     }
 
     pub fn take(&self) -> Vec<Effect> {
-        let mut asked = self.0.lock();
+        let mut asked = self.asked.lock();
+        self.has_settings.store(false, Ordering::Release);
         let versions = asked.versions;
         let Asked { now, others, .. } =
             std::mem::replace(&mut *asked, Asked { versions, ..Asked::default() });
         now.settings.into_iter().map(Effect::Setting).chain(others).collect()
     }
 
+    pub(crate) fn tell(&self, notice: Notice) {
+        let mut notices = self.notices.lock();
+        notices.push(notice);
+        self.has_notices.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn take_notices(&self, into: &mut Vec<Notice>) {
+        if self.has_notices.load(Ordering::Acquire) {
+            let mut notices = self.notices.lock();
+            self.has_notices.store(false, Ordering::Release);
+            into.append(&mut notices);
+        }
+    }
+
     pub(crate) fn mark(&self) -> Mark {
-        let asked = self.0.lock();
+        let asked = self.asked.lock();
         Mark { others: asked.others.len(), ..asked.now.clone() }
     }
 
     pub(crate) fn back_to(&self, mark: Mark) {
-        self.0.lock().back_to(mark);
+        self.asked.lock().back_to(mark);
     }
 
     /// A procedure ends its transaction. What is to happen with the commit is the answer.
     pub(crate) fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
-        let mut asked = self.0.lock();
+        let mut asked = self.asked.lock();
         match ending {
             Ending::Commit => {
                 asked.now.settings.retain(|change| !change.local);
@@ -128,10 +153,18 @@ impl Effects {
 }
 
 impl SessionInfo {
+    /// Whether this is what `current` would answer.
+    pub(crate) fn is_current(&self) -> bool {
+        match &self.changed_from {
+            None if !self.effects.has_settings.load(Ordering::Acquire) => true,
+            from => self.effects.asked.lock().now.version == from.as_ref().map_or(0, |(seen, _)| *seen),
+        }
+    }
+
     /// The session as the statement's functions have left it by now.
     pub(crate) fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
         let (seen, base) = self.changed_from.as_ref().map_or((0, self), |(seen, base)| (*seen, base));
-        let asked = self.effects.0.lock();
+        let asked = self.effects.asked.lock();
         if asked.now.version == seen {
             return self.clone();
         }

@@ -1,7 +1,7 @@
-//! What a session keeps by name, as `pg_prepared_statements` and `pg_cursors` show it: the stores themselves belong to
-//! the session, which is at work while a statement looks here.
+//! What a session keeps by name, as `pg_prepared_statements` and `pg_cursors` show it: statements and portals themselves belong
+//! to the session, which is at work while a statement looks here.
 
-use super::opened::Opened;
+use super::opened::{CursorState, Opened};
 use crate::Oid;
 use crate::types::{self, Datum};
 use parking_lot::Mutex;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 #[derive(Default)]
 pub struct Kept {
     statements: Mutex<BTreeMap<Box<str>, KeptStatement>>,
-    cursors: Mutex<BTreeMap<Box<str>, KeptCursor>>,
+    pub(super) cursors: Mutex<BTreeMap<Box<str>, KeptCursor>>,
     pub(super) opened: Opened,
     /// The running statement has the unnamed portal: it came by the extended protocol.
     in_portal: AtomicBool,
@@ -34,6 +34,8 @@ pub(crate) struct KeptCursor {
     pub(crate) binary: bool,
     pub(crate) scroll: bool,
     pub(crate) since: i64,
+    /// `None` while it is moved, and for a portal of the protocol.
+    pub(crate) state: Option<CursorState>,
 }
 
 impl std::fmt::Debug for Kept {
@@ -65,10 +67,6 @@ impl Kept {
         if !cursors.contains_key(name) {
             cursors.insert(name.into(), cursor());
         }
-    }
-
-    pub(super) fn has_cursor(&self, name: &str) -> bool {
-        self.cursors.lock().contains_key(name)
     }
 
     pub(crate) fn remove_cursor(&self, name: &str) {
@@ -116,7 +114,14 @@ impl Kept {
             ]
         };
         let own = running.filter(|_| self.in_portal.load(Ordering::Relaxed)).map(|(text, since)| {
-            let cursor = KeptCursor { text: text.into(), hold: false, binary: false, scroll: false, since };
+            let cursor = KeptCursor {
+                text: text.into(),
+                hold: false,
+                binary: false,
+                scroll: false,
+                since,
+                state: None,
+            };
             row("", &cursor)
         });
         self.cursors.lock().iter().map(|(name, cursor)| row(name, cursor)).chain(own).collect()

@@ -1,41 +1,40 @@
-//! Cursors that bodies of functions open. What is still open when the statement ends is the session's from then on.
+//! The session's cursors, which its statements and the bodies of its functions share by name. What a body opens or closes is
+//! noted, and the session's portals follow when the statement ends.
 
-use super::kept::Kept;
-use super::scroll::CursorRows;
+use super::kept::{Kept, KeptCursor};
 use crate::ir::OutputColumn;
-use crate::parse::FetchDirection;
-use crate::resources::HeldRows;
-use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::any::Any;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+/// Portals that one session may hold open.
+pub(crate) const MOST_PORTALS: usize = 10_000;
+
+/// What moves a cursor; only higher layers know its type.
+pub(crate) type CursorState = Box<dyn Any + Send>;
 
 #[derive(Default)]
 pub(super) struct Opened {
-    cursors: Mutex<Vec<OpenedCursor>>,
-    /// Numbers them in the order of their opening.
+    changes: Mutex<Changes>,
+    has_changes: AtomicBool,
+    /// Numbers cursors in the order of their opening.
     next: AtomicU64,
     unnamed: AtomicU64,
 }
 
-/// A cursor with all its rows.
+/// What bodies have done that the portals do not know yet.
+#[derive(Default)]
+pub(crate) struct Changes {
+    pub(crate) closed: Vec<String>,
+    pub(crate) opened: Vec<OpenedCursor>,
+}
+
 pub(crate) struct OpenedCursor {
     pub(crate) name: String,
     number: u64,
-    pub(crate) columns: Vec<OutputColumn>,
-    /// NO SCROLL.
-    only_forward: bool,
-    pub(crate) rows: CursorRows,
-}
-
-impl OpenedCursor {
-    /// Moves the cursor; the rows on its way.
-    pub(crate) fn fetch(&mut self, direction: FetchDirection) -> Result<Vec<Vec<Datum>>> {
-        if self.only_forward {
-            self.rows.forward(direction)?;
-        }
-        Ok(self.rows.scroll(direction))
-    }
+    pub(crate) columns: Arc<[OutputColumn]>,
 }
 
 impl Kept {
@@ -44,40 +43,61 @@ impl Kept {
         format!("<unnamed portal {}>", self.opened.unnamed.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// 42P03 when there is one of that name.
-    pub(crate) fn open(
-        &self,
-        name: &str,
-        only_forward: bool,
-        columns: Vec<OutputColumn>,
-        (rows, held): (Vec<Vec<Datum>>, HeldRows),
-    ) -> Result<()> {
-        let mut cursors = self.opened.cursors.lock();
-        if self.has_cursor(name) || cursors.iter().any(|cursor| cursor.name == name) {
-            let message = format!("cursor \"{name}\" already in use");
-            return Err(SqlError::new(SqlState::DUPLICATE_CURSOR, message));
+    /// 42P03 when there is a cursor of that name.
+    pub(crate) fn check_unused(&self, name: &str) -> Result<()> {
+        let cursors = self.cursors.lock();
+        if cursors.contains_key(name) {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_CURSOR,
+                format!("cursor \"{name}\" already in use"),
+            ));
         }
+        check_room(cursors.len())
+    }
+
+    /// A body opens a cursor.
+    pub(crate) fn open(&self, name: &str, cursor: KeptCursor, columns: Arc<[OutputColumn]>) {
+        self.cursors.lock().insert(name.into(), cursor);
         let number = self.opened.next.fetch_add(1, Ordering::Relaxed);
-        let rows = CursorRows { kept: rows, held, position: 0 };
-        cursors.push(OpenedCursor { name: name.to_owned(), number, columns, only_forward, rows });
-        Ok(())
+        self.opened.changes.lock().opened.push(OpenedCursor { name: name.to_owned(), number, columns });
+        self.opened.has_changes.store(true, Ordering::Relaxed);
     }
 
-    /// Takes a cursor out, to move it or for good. 34000 when there is none of that name.
-    pub(crate) fn take_opened(&self, name: &str) -> Result<OpenedCursor> {
-        let mut cursors = self.opened.cursors.lock();
-        let at =
-            cursors.iter().position(|cursor| cursor.name == name).ok_or_else(|| no_cursor_error(name))?;
-        Ok(cursors.swap_remove(at))
+    /// A body closes a cursor; what moved it.
+    pub(crate) fn close(&self, name: &str) -> Result<CursorState> {
+        let state = self.take_cursor(name)?;
+        self.remove_cursor(name);
+        let mut changes = self.opened.changes.lock();
+        match changes.opened.iter().rposition(|cursor| cursor.name == name) {
+            Some(at) => drop(changes.opened.remove(at)),
+            None => changes.closed.push(name.to_owned()),
+        }
+        self.opened.has_changes.store(true, Ordering::Relaxed);
+        Ok(state)
     }
 
-    /// Takes out all that are open.
-    pub(crate) fn take_all_opened(&self) -> Vec<OpenedCursor> {
-        std::mem::take(&mut *self.opened.cursors.lock())
+    /// Takes a cursor out to move it; `return_cursor` brings it back. 34000 when there is none of that name.
+    pub(crate) fn take_cursor(&self, name: &str) -> Result<CursorState> {
+        let mut cursors = self.cursors.lock();
+        cursors
+            .get_mut(name)
+            .ok_or_else(|| no_cursor_error(name))?
+            .state
+            .take()
+            .ok_or_else(|| cannot_run(name))
     }
 
-    pub(crate) fn put_opened(&self, cursor: OpenedCursor) {
-        self.opened.cursors.lock().push(cursor);
+    pub(crate) fn return_cursor(&self, name: &str, state: CursorState) {
+        if let Some(cursor) = self.cursors.lock().get_mut(name) {
+            cursor.state = Some(state);
+        }
+    }
+
+    pub(crate) fn take_changes(&self) -> Option<Changes> {
+        self.opened.has_changes.load(Ordering::Relaxed).then(|| {
+            self.opened.has_changes.store(false, Ordering::Relaxed);
+            std::mem::take(&mut *self.opened.changes.lock())
+        })
     }
 
     /// For going back to what is open.
@@ -85,12 +105,32 @@ impl Kept {
         self.opened.next.load(Ordering::Relaxed)
     }
 
-    /// Closes what was opened since.
+    /// Closes what bodies have opened since, in the running statement.
     pub(crate) fn close_since(&self, mark: u64) {
-        self.opened.cursors.lock().retain(|cursor| cursor.number < mark);
+        let is_newer = |cursor: &mut OpenedCursor| cursor.number >= mark;
+        let newer: Vec<OpenedCursor> = self.opened.changes.lock().opened.extract_if(.., is_newer).collect();
+        newer.iter().for_each(|cursor| self.remove_cursor(&cursor.name));
     }
+
+    pub(crate) fn has_cursor(&self, name: &str) -> bool {
+        self.cursors.lock().contains_key(name)
+    }
+}
+
+/// Refuses one more portal beside so many.
+pub(crate) fn check_room(open: usize) -> Result<()> {
+    if open < MOST_PORTALS {
+        return Ok(());
+    }
+    let message = format!("a session can hold at most {MOST_PORTALS} portals");
+    Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message))
 }
 
 pub(crate) fn no_cursor_error(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
+}
+
+/// For a cursor that is being moved, or whose query has failed.
+pub(crate) fn cannot_run(name: &str) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("portal \"{name}\" cannot be run"))
 }

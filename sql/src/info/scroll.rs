@@ -22,6 +22,8 @@ pub(crate) struct CursorRows {
     /// Their memory.
     pub(crate) held: HeldRows,
     pub(crate) position: usize,
+    /// Of one that keeps no rows: it has gone past the last.
+    pub(crate) is_behind: bool,
 }
 
 impl CursorRows {

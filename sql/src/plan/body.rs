@@ -1,55 +1,60 @@
-//! Bodies of functions, read once, with the plans of their statements.
+//! Plans of the statements in the bodies of functions.
 
 use super::Plans;
-use crate::catalog::FunctionDescriptor;
-use crate::parse::{Block, parse_function};
-use crate::words::FunctionLanguage;
+use super::inner::{Planned, planned};
+use crate::bind::ParamTypes;
+use crate::catalog::CatalogSnapshot;
+use crate::expr::routine::BoundSql;
+use crate::info::SessionInfo;
+use crate::parse::Piece;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
-use std::sync::Arc;
+use std::any::Any;
+use std::sync::{Arc, Weak};
 
-/// Bodies that are kept; a new one beyond them empties the store.
+/// Bodies whose plans are kept; a new one beyond them empties the store.
 const MOST_BODIES: usize = 1000;
 
-/// The body of a function, a procedure or DO.
-#[derive(Debug)]
-pub(crate) struct RoutineBody {
-    pub(crate) block: Block,
-    pub(crate) plans: Plans,
-}
-
-impl RoutineBody {
-    pub(crate) fn new(block: Block) -> RoutineBody {
-        RoutineBody { block, plans: Plans::default() }
-    }
-}
-
-/// The bodies that a node has read, by function.
+/// By function; those of all DO blocks are together. They cannot stay with the catalog snapshot, which they hold.
 #[derive(Default)]
-pub(crate) struct Bodies(Mutex<FxHashMap<Oid, KeptBody>>);
-
-struct KeptBody {
-    language: FunctionLanguage,
-    text: String,
-    body: Arc<RoutineBody>,
-}
+pub(crate) struct Bodies(Mutex<FxHashMap<Option<Oid>, Arc<Plans>>>);
 
 impl Bodies {
-    pub(crate) fn of(&self, function: &FunctionDescriptor) -> Result<Arc<RoutineBody>> {
-        let is_its = |kept: &&KeptBody| kept.language == function.language && kept.text == function.body;
-        if let Some(kept) = self.0.lock().get(&function.oid).filter(is_its) {
-            return Ok(kept.body.clone());
+    /// The plan of a text that a body has put together.
+    pub(crate) fn of_text(
+        &self,
+        function: Option<Oid>,
+        (text, params): (&Piece, ParamTypes),
+        catalog: &Arc<CatalogSnapshot>,
+        info: &Arc<SessionInfo>,
+    ) -> Result<Arc<Planned>> {
+        let plans = {
+            let mut all = self.0.lock();
+            if all.len() >= MOST_BODIES && !all.contains_key(&function) {
+                all.clear();
+            }
+            all.entry(function).or_default().clone()
+        };
+        planned(&plans, text, params, catalog, info)
+    }
+
+    /// The plan of a piece that has been bound with this catalog and this session's outlook.
+    pub(crate) fn of_piece(
+        &self,
+        function: Option<Oid>,
+        (text, bound): (&Piece, &BoundSql),
+        catalog: &Arc<CatalogSnapshot>,
+        info: &Arc<SessionInfo>,
+    ) -> Result<Arc<Planned>> {
+        let kept = bound.plan.lock().as_ref().and_then(Weak::upgrade);
+        let kept = kept.and_then(|kept| kept.downcast::<Planned>().ok());
+        if let Some(planned) = kept.filter(|kept| kept.plan.fits(catalog, info.role)) {
+            return Ok(planned);
         }
-        let body = Arc::new(RoutineBody::new(parse_function(function.language, &function.body)?));
-        let mut all = self.0.lock();
-        if all.len() >= MOST_BODIES {
-            all.clear();
-        }
-        all.insert(
-            function.oid,
-            KeptBody { language: function.language, text: function.body.clone(), body: body.clone() },
-        );
-        Ok(body)
+        let planned = self.of_text(function, (text, bound.params.clone()), catalog, info)?;
+        let kept: Arc<dyn Any + Send + Sync> = planned.clone();
+        *bound.plan.lock() = Some(Arc::downgrade(&kept));
+        Ok(planned)
     }
 }

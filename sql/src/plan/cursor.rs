@@ -15,9 +15,8 @@ use std::sync::Arc;
 pub fn prepare_cursor(
     cx: &PlanContext,
     statement: &Statement,
-    params: &[Oid],
+    mut types: ParamTypes,
 ) -> Result<Option<(Arc<Plan>, Vec<Oid>)>> {
-    let mut types = ParamTypes::declared(params);
     let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
     let locks = locks_of(&bound);
     let Bound::Query(mut query) = bound else { return Ok(None) };
@@ -36,7 +35,7 @@ pub fn prepare_cursor(
     }
     let (catalog, role) = (cx.catalog.clone(), cx.info.role);
     let plan = Plan {
-        params: params.to_vec(),
+        params: types.types().to_vec(),
         columns: None,
         kind,
         catalog,

@@ -2,16 +2,18 @@
 
 use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
-use crate::parse::alone::runs_alone;
+use crate::expr::routine::shape_of;
+use crate::info::{Outlook, SessionInfo};
+use crate::parse::alone::{body_may_end, may_end, runs_alone};
 use crate::parse::{self, Body, Piece, SessionStatement, SetScope, Statement};
-use crate::plan::{self, Plan, PlanContext};
+use crate::plan::{self, Plan, PlanContext, PlanKind};
 use crate::quote::quote_literal;
 use crate::settings::joined;
+use crate::types::RowShape;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Texts whose plans are kept in one place: EXECUTE may bring any number of them.
 const MOST_PLANS: usize = 1000;
@@ -20,50 +22,46 @@ const MOST_PLANS: usize = 1000;
 const MOST_VIEWS: usize = 16;
 
 /// Plans of pieces by their text, each for the parameters that were in sight and the session that it was made for.
-pub(crate) type Plans = Mutex<HashMap<Piece, Vec<Planned>>>;
+pub(crate) type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
 
 #[derive(Debug)]
 pub(crate) struct Planned {
     params: ParamTypes,
-    view: View,
-    plan: Arc<Plan>,
+    outlook: Outlook,
+    pub(crate) plan: Arc<Plan>,
+    /// The fields of its rows, if it gives any.
+    pub(crate) shape: Option<Arc<RowShape>>,
+    /// It reads no table.
+    pub(crate) only_computes: bool,
+    keyed: OnceLock<(Arc<Plan>, Vec<Oid>)>,
 }
 
-/// What a text means besides to the role: all sessions share the plans.
-#[derive(Debug)]
-struct View {
-    search_path: Arc<[Oid]>,
-    /// The session's own tables come before those of the search path.
-    temporary: Option<Oid>,
-    settings: [Option<String>; SETTINGS.len()],
-}
-
-/// Those by which constants are read, and those that the planner asks.
-const SETTINGS: [&str; 6] = [
-    "timezone",
-    "datestyle",
-    "intervalstyle",
-    "row_security",
-    "session_replication_role",
-    "phantom.executor",
-];
-
-impl View {
-    fn of(session: &SessionInfo, catalog: &CatalogSnapshot) -> View {
-        View {
-            search_path: session.search_path.clone(),
-            temporary: session.temporary_schema(catalog),
-            settings: SETTINGS.map(|name| session.settings.get(name).cloned()),
+impl Planned {
+    /// Whether it is a CALL or a DO whose body may have a COMMIT or ROLLBACK.
+    pub(crate) fn may_end_transaction(&self, catalog: &CatalogSnapshot) -> bool {
+        match &self.plan.kind {
+            PlanKind::Procedure(call) => {
+                catalog.function(call.procedure).is_some_and(|it| body_may_end(&it.body))
+            }
+            PlanKind::Ddl(statement) => may_end(statement),
+            _ => false,
         }
     }
 
-    fn is_that_of(&self, session: &SessionInfo, catalog: &CatalogSnapshot) -> bool {
-        self.search_path == session.search_path
-            && self.temporary == session.temporary_schema(catalog)
-            && SETTINGS
-                .iter()
-                .zip(&self.settings)
-                .all(|(name, value)| session.settings.get(*name) == value.as_ref())
+    /// Its plan for a cursor, and the tables whose keys that adds to each row.
+    pub(crate) fn keyed(&self, text: &str, info: &Arc<SessionInfo>) -> Result<(Arc<Plan>, Vec<Oid>)> {
+        if let Some(keyed) = self.keyed.get() {
+            return Ok(keyed.clone());
+        }
+        let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
+        let keyed = match (&self.plan.kind, parse::parse(text)?.pop()) {
+            (
+                PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
+                Some(statement),
+            ) => plan::prepare_cursor(&cx, &statement, self.params.clone())?,
+            _ => None,
+        };
+        Ok(self.keyed.get_or_init(|| keyed.unwrap_or_else(|| (self.plan.clone(), vec![]))).clone())
     }
 }
 
@@ -85,16 +83,25 @@ pub(crate) fn plan_inner(
     catalog: &Arc<CatalogSnapshot>,
     info: &Arc<SessionInfo>,
 ) -> Result<Arc<Plan>> {
+    Ok(planned(plans, text, params, catalog, info)?.plan.clone())
+}
+
+pub(super) fn planned(
+    plans: &Plans,
+    text: &Piece,
+    params: ParamTypes,
+    catalog: &Arc<CatalogSnapshot>,
+    info: &Arc<SessionInfo>,
+) -> Result<Arc<Planned>> {
+    let outlook = Outlook::of(info, catalog);
     let known = plans.lock().get(text).and_then(|plans| {
-        let fits = |known: &&Planned| {
-            known.params == params
-                && known.plan.fits(catalog, info.role)
-                && known.view.is_that_of(info, catalog)
+        let fits = |known: &&Arc<Planned>| {
+            known.params == params && known.plan.fits(catalog, info.role) && known.outlook == outlook
         };
-        plans.iter().find(fits).map(|known| known.plan.clone())
+        plans.iter().find(fits).cloned()
     });
-    if let Some(plan) = known {
-        return Ok(plan);
+    if let Some(planned) = known {
+        return Ok(planned);
     }
     let mut statements = parse::parse(text)?;
     let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
@@ -113,7 +120,6 @@ pub(crate) fn plan_inner(
     ) {
         return Err(SqlError::not_built("this statement in PL/pgSQL"));
     }
-    let view = View::of(info, catalog);
     let cx = PlanContext { catalog: catalog.clone(), info: info.clone() };
     let mut plan = plan::prepare_with(&cx, &statement, params.clone())?;
     if let (true, Some(plan)) = (is_set, Arc::get_mut(&mut plan)) {
@@ -129,6 +135,10 @@ pub(crate) fn plan_inner(
     if plans.len() >= MOST_VIEWS {
         plans.remove(0);
     }
-    plans.push(Planned { params, view, plan: plan.clone() });
-    Ok(plan)
+    let shape =
+        plan.columns.as_ref().map(|columns| shape_of(columns.iter().map(|c| (c.name.as_str(), c.ty))));
+    let only_computes = plan.locks.tables.is_empty();
+    let planned = Arc::new(Planned { params, outlook, plan, shape, only_computes, keyed: OnceLock::new() });
+    plans.push(planned.clone());
+    Ok(planned)
 }

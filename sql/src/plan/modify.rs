@@ -15,11 +15,11 @@ mod merge;
 mod row_check;
 mod trigger;
 
+use super::SelectPlan;
 use super::access::TableRead;
 use super::prepare::PlanContext;
 use super::select::{is_scalar, plan_select, sequence_calls, wanted_columns};
 use super::table_read::{choose, slot_of};
-use super::{RoutineBody, SelectPlan};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
@@ -96,11 +96,10 @@ pub enum TargetRows {
     Query(Box<TargetQuery>),
 }
 
-/// A trigger with its function's body.
+/// A trigger, ready to fire.
 #[derive(Debug)]
 pub struct TriggerPlan {
     pub trigger: Trigger,
-    pub(crate) body: RoutineBody,
     /// WHEN over the old row, then the new one (slots from the table's width on).
     pub condition: Option<Compiled>,
 }

@@ -1,414 +1,279 @@
-//! The steps of a body, carried out in the session's transaction.
+//! A body in the session's transaction: its machine from stop to stop.
 //!
-//! - `sql`: statements and expressions. `assign`: what becomes of their values. `cursors`.
-//! - `loops`, also CASE. `raise`, also GET DIAGNOSTICS. `answer`: RETURN.
+//! - `statements`: their plans, snapshots and rows. `cursors`, also loops over rows and RETURN QUERY.
+//!
+//! A block with handlers gets its savepoint when the first statement in it is about to run: until then there is nothing to undo.
 
-mod answer;
-mod assign;
 mod cursors;
-mod loops;
-mod raise;
-mod sql;
+mod statements;
 
-use super::ending::end_transaction;
-use crate::bind::{self, Names, ParamTypes};
-use crate::catalog::CatalogSnapshot;
-use crate::exec::access::{
-    Answer, ExecContext, MayEnd, Record, Returned, Variables, check_domain, variables,
-};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::exec::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
+use crate::expr::CallContext;
+use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
-use crate::ir::OutputColumn;
-use crate::oid::derived::row_type;
-use crate::parse::Block;
-use crate::parse::plpgsql::ast::{BoundCursor, Declaration, Declared, Step};
-use crate::plan::{Plans, RoutineBody};
-use crate::resources::HeldRows;
-use crate::types::{Datum, TypeLookup, TypeRef};
+use crate::info::effects::Mark;
+use crate::parse::plpgsql::program::{Command, Gives, Op, Source, Target};
+use crate::resources::Spool;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use futures::future::BoxFuture;
 use std::sync::Arc;
 
-/// Turns of loops after which a body lets others have its thread: timers look after it that only go on then.
-const TURNS_AT_ONCE: u32 = 1024;
-
-/// Deepest nesting of functions that call each other, through triggers too.
+/// Deepest nesting of bodies that run statements, through triggers too.
 const DEEPEST: u16 = 64;
 
-/// How a step leaves.
-enum Flow {
-    Next,
-    Jump { again: bool, label: Option<String> },
-    Return(Returned),
+/// A body with what it is bound to.
+pub(crate) struct Body {
+    pub(super) routine: Arc<Routine>,
+    pub(super) machine: Machine,
+    /// The session and the catalog as its last statement has left them.
+    session: Arc<SessionInfo>,
+    catalog: Arc<CatalogSnapshot>,
 }
 
-/// Runs a body: that of the function `of`, or of a DO. `answer` is what RETURN's value has to be; `None`: nobody minds.
-pub(crate) async fn call(
-    of: Option<Oid>,
-    body: &RoutineBody,
-    variables: Variables,
-    answer: Option<&Answer>,
-    cx: &mut ExecContext<'_>,
-) -> Result<Returned> {
+struct Run {
+    body: Body,
+    /// What regions have, each with its place among them, the innermost last.
+    held: Vec<(usize, Held)>,
+    /// Of a function that returns a set.
+    answers: Spool,
+    /// As it was at the call.
+    may_end: MayEnd,
+    /// How many bodies stand around this one.
+    callers: usize,
+}
+
+enum Held {
+    Savepoint {
+        savepoint: Savepoint,
+        asked: Mark,
+        opened: u64,
+    },
+    /// The query of a loop.
+    Rows(Box<Cursor>),
+    /// The cursor of a loop, which has a name.
+    Named(String),
+}
+
+impl Body {
+    /// That of a function, with arguments of these types.
+    pub(crate) fn of(
+        function: &FunctionDescriptor,
+        types: &[Oid],
+        args: &[Datum],
+        cx: &ExecContext<'_>,
+    ) -> Result<Body> {
+        Body::new(cx, args, |call| Routine::of(function, types, call))
+    }
+
+    /// That of a DO.
+    pub(crate) fn of_block(text: &str, cx: &ExecContext<'_>) -> Result<Body> {
+        Body::new(cx, &[], |call| Routine::of_block(text, call))
+    }
+
+    fn new(
+        cx: &ExecContext<'_>,
+        args: &[Datum],
+        routine: impl FnOnce(&CallContext<'_>) -> Result<Arc<Routine>>,
+    ) -> Result<Body> {
+        let catalog = cx.txn.catalog().shared().clone();
+        let session = cx.info.current(&catalog);
+        let routine = routine(&CallContext::new(&session, &catalog))?;
+        Ok(Body { machine: Machine::new(&routine, args), routine, session, catalog })
+    }
+
+    /// Lets the machine work, and hands on the notices that it has.
+    fn with<T>(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        work: impl FnOnce(&mut Machine, &Env<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let mut calls = Calls::new(&self.routine, Some(cx.cancel));
+        let env = Env::new(&self.routine, CallContext::new(&self.session, &self.catalog), &calls);
+        let done = work(&mut self.machine, &env);
+        cx.take_notices();
+        cx.notices.append(&mut calls.take_notices());
+        done
+    }
+
+    /// Follows what a statement, or going back to a savepoint, has done to the session and the catalog.
+    fn follow(&mut self, cx: &ExecContext<'_>) -> Result<()> {
+        let catalog = cx.txn.catalog().shared();
+        if Arc::ptr_eq(catalog, &self.catalog) && self.session.is_current() {
+            return Ok(());
+        }
+        (self.session, self.catalog) = (self.session.current(catalog), catalog.clone());
+        self.routine = self.routine.anew(&CallContext::new(&self.session, catalog))?;
+        Ok(())
+    }
+}
+
+/// Runs a body to its end.
+pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returned> {
     if cx.depth >= DEEPEST {
         return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
     }
+    if cx.depth == 0 {
+        // Those of a statement that was broken off.
+        cx.txn.callers.clear();
+    }
     cx.depth += 1;
-    let outer = cx.txn.outer_statement();
-    let mut run = Run {
-        of,
-        is_placed: false,
-        variables,
-        answer,
-        answers: vec![],
-        held: HeldRows::default(),
-        plans: &body.plans,
-        rows: 0,
-        handled: None,
-        turns: 0,
-        session: None,
-        bound: vec![],
-    };
-    run.variables.add("found", TypeRef::of(Oid::BOOL), Datum::Bool(false));
-    let flow = run.block(&body.block, cx).await;
+    let (outer, may_end, callers) = (cx.txn.outer_statement(), cx.txn.may_end, cx.txn.callers.len());
+    let mut run = Run { body, held: vec![], answers: Spool::default(), may_end, callers };
+    let value = run.run_to_end(cx).await;
+    cx.txn.callers.truncate(callers);
+    cx.txn.may_end = may_end;
     cx.txn.resume(outer);
     cx.depth -= 1;
-    let flow = match flow {
-        Err(error) if !run.is_placed => return Err(error.within(run.shown_function(cx))),
-        flow => flow?,
-    };
-    match flow {
-        Flow::Return(_) | Flow::Next if answer.is_some_and(|answer| answer.is_set) => {
-            Ok(Returned::Set(run.answers))
-        }
-        Flow::Return(value) => Ok(value),
-        Flow::Next => run.own_value(),
-        Flow::Jump { .. } => {
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, "EXIT or CONTINUE cannot be used outside a loop"))
-        }
-    }
+    let value = value?;
+    Ok(match run.body.routine.signature.answer.gives {
+        Gives::Set | Gives::SetOfOuts => Returned::Set(run.answers),
+        Gives::Procedure => Returned::Nothing,
+        _ => Returned::Value(value),
+    })
 }
 
-/// The columns of a statement, if it has any, and its rows.
-type Rows = (Option<Vec<OutputColumn>>, Vec<Vec<Datum>>);
-
-struct Run<'a> {
-    /// The function; `None`: a DO.
-    of: Option<Oid>,
-    /// Whether the error on its way tells already where in this body it came from.
-    is_placed: bool,
-    variables: Variables,
-    answer: Option<&'a Answer>,
-    /// Of a function that returns a set, and their memory.
-    answers: Vec<Datum>,
-    held: HeldRows,
-    plans: &'a Plans,
-    /// Rows of the last statement.
-    rows: u64,
-    /// The error whose handler runs.
-    handled: Option<SqlError>,
-    /// Turns since others had the thread.
-    turns: u32,
-    /// The session as the last statement had it.
-    session: Option<Arc<SessionInfo>>,
-    /// Cursors with queries of their own, inner blocks last.
-    bound: Vec<(String, Arc<BoundCursor>)>,
-}
-
-impl Run<'_> {
-    async fn block(&mut self, block: &Block, cx: &mut ExecContext<'_>) -> Result<Flow> {
-        let (mark, bound) = (self.variables.mark(), self.bound.len());
-        for declaration in &block.declarations {
-            if let Err(error) = self.declare(declaration, cx).await {
-                let place = "during statement block local variable initialization";
-                return Err(self.placed(error, declaration.line, place, cx));
+impl Run {
+    async fn run_to_end(&mut self, cx: &mut ExecContext<'_>) -> Result<Datum> {
+        loop {
+            let served = match self.body.with(cx, |machine, env| machine.run(env)) {
+                Ok(Stop::Done(value)) => return self.release(0, cx).map(|()| value),
+                Ok(Stop::Next(value)) => self.answers.push(&cx.node.engine, value).map(|()| None),
+                // Boxed: a body that only computes does not pay for its size.
+                Ok(stop) => Box::pin(self.serve(stop, cx)).await,
+                Err(error) => Err(error),
+            };
+            match served {
+                Ok(None) => {}
+                Ok(Some(value)) => return Ok(value),
+                Err(error) => self.recover(error, cx)?,
             }
-        }
-        let declared = self.variables.mark();
-        let savepoint = (!block.handlers.is_empty()).then(|| {
-            let asked = (cx.info.effects.mark(), cx.info.kept.opened_mark());
-            (cx.txn.savepoint(cx.node), asked)
-        });
-        let may_end = cx.txn.may_end;
-        if savepoint.is_some() && may_end == MayEnd::Yes {
-            cx.txn.may_end = MayEnd::InSubtransaction;
-        }
-        let outcome = match (self.steps(&block.steps, cx).await, savepoint) {
-            (Err(error), Some((savepoint, asked))) => {
-                let handler = block.handlers.iter().find(|h| h.conditions.iter().any(|c| c.takes(&error)));
-                match handler {
-                    Some(handler) => {
-                        self.is_placed = false;
-                        cx.txn.rollback_to(&savepoint)?;
-                        let (asked, opened) = asked;
-                        cx.info.effects.back_to(asked);
-                        cx.info.kept.close_since(opened);
-                        cx.txn.release(savepoint)?;
-                        self.variables.back_to(declared);
-                        let text = TypeRef::of(Oid::TEXT);
-                        self.variables.add("sqlstate", text, Datum::text(error.code().code()));
-                        self.variables.add("sqlerrm", text, Datum::text(error.message()));
-                        let around = self.handled.replace(error);
-                        let outcome = self.steps(&handler.steps, cx).await;
-                        self.handled = around;
-                        outcome
-                    }
-                    None => Err(error),
-                }
-            }
-            (outcome, Some((savepoint, _))) => {
-                cx.txn.release(savepoint)?;
-                outcome
-            }
-            (outcome, None) => outcome,
-        };
-        cx.txn.may_end = may_end;
-        self.variables.back_to(mark);
-        self.bound.truncate(bound);
-        Ok(match outcome? {
-            // EXIT with a block's label leaves the block.
-            Flow::Jump { again: false, label: Some(label) } if Some(&label) == block.label.as_ref() => {
-                Flow::Next
-            }
-            flow => flow,
-        })
-    }
-
-    async fn declare(&mut self, declaration: &Declaration, cx: &mut ExecContext<'_>) -> Result<()> {
-        let name = &declaration.name;
-        // It may speak of a variable of the same name further out.
-        let first = match &declaration.value {
-            Some(text) => Some(self.any_value(text, cx).await?),
-            None => None,
-        };
-        let target = std::slice::from_ref(name);
-        let ty = match &declaration.ty {
-            Declared::Record => {
-                self.variables.add_record(name, Record::default());
-                if let Some((value, from)) = first {
-                    self.assign(target, value, from, cx).await?;
-                }
-                return self.variables.restrict(declaration.constant, declaration.not_null);
-            }
-            Declared::Cursor(cursor) => {
-                // Its name is that of the variable, unless it gets another one.
-                self.variables.add(name, TypeRef::of(Oid::REFCURSOR), Datum::text(name));
-                self.bound.push((name.clone(), cursor.clone()));
-                return Ok(());
-            }
-            Declared::Type(ty) => binder(cx, |bind_cx| bind::resolve_type(bind_cx, ty))?,
-            Declared::LikeColumn(column) => type_like(cx, &self.variables, column)?,
-            Declared::RowOf(table) => {
-                let found = binder(cx, |bind_cx| bind::resolve_relation(bind_cx, table))?;
-                TypeRef::of(row_type(found.oid()))
-            }
-        };
-        let declared = declared_type(cx.txn.catalog().snapshot(), ty);
-        let domain = declared.domain;
-        self.variables.add_declared(name, declared, Datum::Null);
-        match first {
-            Some((value, from)) => self.assign(target, value, from, cx).await?,
-            None => check_domain(domain, &Datum::Null, cx)?,
-        }
-        self.variables.restrict(declaration.constant, declaration.not_null)
-    }
-
-    fn steps<'s>(
-        &'s mut self,
-        steps: &'s [(u32, Step)],
-        cx: &'s mut ExecContext<'_>,
-    ) -> BoxFuture<'s, Result<Flow>> {
-        Box::pin(async move {
-            cx.cancel.check()?;
-            self.pause().await;
-            for (line, step) in steps {
-                match self.step(step, cx).await {
-                    Ok(Flow::Next) => {}
-                    Err(error) => {
-                        let place = std::format!("at {}", step.name());
-                        return Err(self.placed(error, *line, &place, cx));
-                    }
-                    flow => return flow,
-                }
-            }
-            Ok(Flow::Next)
-        })
-    }
-
-    /// Once a turn of every loop, also of one without steps.
-    async fn pause(&mut self) {
-        self.turns += 1;
-        if self.turns == TURNS_AT_ONCE {
-            self.turns = 0;
-            tokio::task::yield_now().await;
         }
     }
 
-    /// An error with the place in this body where it came from, told once.
-    fn placed(&mut self, error: SqlError, line: u32, place: &str, cx: &ExecContext<'_>) -> SqlError {
-        if std::mem::replace(&mut self.is_placed, true) {
-            return error;
-        }
-        let function = self.shown_function(cx);
-        error.unplaced().within(match self.variables.is_of_sql() {
-            true => std::format!("{function} statement {line}"),
-            false => std::format!("{function} line {line} {place}"),
-        })
-    }
-
-    /// The body as the context of errors names it.
-    fn shown_function(&self, cx: &ExecContext<'_>) -> String {
-        let catalog = cx.txn.catalog().snapshot();
-        let Some(function) = self.of.and_then(|of| catalog.function(of)) else {
-            return "PL/pgSQL function inline_code_block".to_owned();
-        };
-        if self.variables.is_of_sql() {
-            return std::format!("SQL function \"{}\"", function.name);
-        }
-        let names = Names { catalog, session: cx.info };
-        let shown = names.reg_output(Oid::REGPROCEDURE, function.oid);
-        std::format!("PL/pgSQL function {}", shown.unwrap_or_else(|| function.name.clone()))
-    }
-
-    async fn step(&mut self, step: &Step, cx: &mut ExecContext<'_>) -> Result<Flow> {
+    /// Does what the machine has stopped for; the function's value if that ends it.
+    async fn serve(&mut self, stop: Stop, cx: &mut ExecContext<'_>) -> Result<Option<Datum>> {
         cx.cancel.check()?;
-        match step {
-            Step::Null => {}
-            Step::Block(block) => return self.block(block, cx).await,
-            Step::Assign { target, value } => {
-                let (value, from) = self.assigned(&target.join("."), value, cx).await?;
-                self.assign(target, value, from, cx).await?;
+        let program = self.body.routine.program.clone();
+        match (stop, &program.code[self.body.machine.at].op) {
+            // Timers look after a statement that only go on when it lets others have its thread.
+            (Stop::Pause, _) => tokio::task::yield_now().await,
+            (Stop::Left, _) => self.release(self.body.machine.depth(), cx)?,
+            (Stop::Value(piece), _) => {
+                self.prepare(cx);
+                self.value(piece, cx).await?;
             }
-            Step::Store { target, places, shown, value } => {
-                self.store(target, places, (shown, value), cx).await?;
+            (Stop::Rows, _) => {
+                self.prepare(cx);
+                self.more_rows(cx).await?;
             }
-            Step::Open { cursor, no_scroll, source, args } => {
-                self.open(cursor, *no_scroll, source.as_ref(), args, cx).await?;
+            (Stop::Command, Op::Command(command)) => {
+                self.prepare(cx);
+                return self.command(command, cx).await;
             }
-            Step::Fetch { cursor, direction, into } => {
-                self.fetch(cursor, direction, into.as_ref(), cx).await?
+            _ => return Err(SqlError::internal("a body has stopped for nothing")),
+        }
+        Ok(None)
+    }
+
+    async fn command(&mut self, command: &Command, cx: &mut ExecContext<'_>) -> Result<Option<Datum>> {
+        match command {
+            Command::Run { source, into } => self.statement(*source, into.as_ref(), cx).await?,
+            Command::Perform(piece) => self.perform(*piece, cx).await?,
+            Command::Answer(piece) => return self.last_statement(*piece, cx).await.map(Some),
+            Command::Answers(source) => self.all_answers(*source, cx).await?,
+            Command::Call { piece, args } => self.call(*piece, args, cx).await?,
+            Command::Rows(source) => self.begin_rows(*source, cx).await?,
+            Command::Through(cursor) => self.begin_through(*cursor, cx)?,
+            Command::Open { cursor, scroll, source } => self.open(*cursor, *scroll, *source, cx).await?,
+            Command::Fetch { cursor, direction, targets } => {
+                self.fetch(*cursor, *direction, targets, cx).await?
             }
-            Step::Close(cursor) => self.close(cursor, cx)?,
-            Step::If { arms, otherwise } => {
-                for (condition, steps) in arms {
-                    if self.holds(condition, cx).await? {
-                        return self.steps(steps, cx).await;
-                    }
-                }
-                return self.steps(otherwise, cx).await;
+            Command::Close(cursor) => cursors::close(&self.cursor_name(*cursor)?, cx)?,
+            Command::End(ending) => Box::pin(self.end_transaction(*ending, cx)).await?,
+            Command::Context { target, stacked } => self.context(target, *stacked, cx)?,
+        }
+        Ok(None)
+    }
+
+    /// Before a statement: savepoints for the handlers around it, and where it stands for the bodies that it calls.
+    fn prepare(&mut self, cx: &mut ExecContext<'_>) {
+        let Body { machine, routine, .. } = &self.body;
+        cx.txn.may_end = self.may_end;
+        for depth in machine.guarded() {
+            if depth >= machine.watched {
+                let (asked, opened) = (cx.info.effects.mark(), cx.info.kept.opened_mark());
+                self.held
+                    .push((depth, Held::Savepoint { savepoint: cx.txn.savepoint(cx.node), asked, opened }));
             }
-            Step::Case { subject, arms, otherwise } => {
-                let mark = self.variables.mark();
-                let flow = self.case(subject.as_ref(), arms, otherwise.as_ref(), cx).await;
-                self.variables.back_to(mark);
-                return flow;
-            }
-            Step::Loop { label, kind, steps } => return self.repeat(label.as_ref(), kind, steps, cx).await,
-            Step::Jump { again, label, when } => {
-                let jumps = match when {
-                    Some(condition) => self.holds(condition, cx).await?,
-                    None => true,
-                };
-                if jumps {
-                    return Ok(Flow::Jump { again: *again, label: label.clone() });
-                }
-            }
-            Step::Return(value) => return self.give_back(value.as_ref(), cx).await.map(Flow::Return),
-            Step::Next(value) => self.next(value.as_ref(), cx).await?,
-            Step::Rows(source) => {
-                let (columns, rows) = self.source(source, cx).await?;
-                self.put(None, None, vec![], cx).await?;
-                for row in rows {
-                    let value = self.row_value(columns.as_deref().unwrap_or_default(), row, cx).await?;
-                    self.keep(value, cx)?;
-                }
-            }
-            Step::Answer(text) => return self.last_statement(text, cx).await.map(Flow::Return),
-            Step::Assert { condition, message } => {
-                if !self.holds(condition, cx).await? {
-                    let message = match message {
-                        Some(message) => self.shown(message, cx).await?,
-                        None => None,
-                    };
-                    let message = message.unwrap_or_else(|| "assertion failed".to_owned());
-                    return Err(SqlError::new(SqlState::ASSERT_FAILURE, message));
-                }
-            }
-            Step::Raise(raise) => self.raise(raise, cx).await?,
-            Step::Sql { text, into } => {
-                let (columns, rows) = self.query(text, cx).await?;
-                if into.is_none() && columns.is_some() {
-                    let message = "query has no destination for result data";
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message)
-                        .with_hint("If you want to discard the results of a SELECT, use PERFORM instead."));
-                }
-                self.put(into.as_ref(), columns.as_deref(), rows, cx).await?;
-            }
-            Step::Perform(text) => {
-                let (columns, rows) = self.query(text, cx).await?;
-                self.put(None, columns.as_deref(), rows, cx).await?;
-            }
-            Step::Execute { command, into } => {
-                let (columns, rows) = self.execute(command, cx).await?;
-                self.put(into.as_ref(), columns.as_deref(), rows, cx).await?;
-            }
-            Step::End(ending) => end_transaction(cx, *ending).await?,
-            Step::Call { text, args } => self.call(text, args, cx).await?,
-            Step::Diagnostics { stacked, items } => {
-                if *stacked && self.handled.is_none() {
-                    let message = "GET STACKED DIAGNOSTICS cannot be used outside an exception handler";
-                    let state = SqlState::STACKED_DIAGNOSTICS_ACCESSED_WITHOUT_ACTIVE_HANDLER;
-                    return Err(SqlError::new(state, message));
-                }
-                for (target, item) in items {
-                    let (value, ty) = self.diagnostic(*item);
-                    self.assign(target, value, TypeRef::of(ty), cx).await?;
-                }
+            if self.may_end == MayEnd::Yes {
+                cx.txn.may_end = MayEnd::InSubtransaction;
             }
         }
-        Ok(Flow::Next)
+        cx.txn.callers.truncate(self.callers);
+        let (function, program) = (routine.signature.function, routine.program.clone());
+        cx.txn.callers.push(Caller { function, program, at: machine.at });
+        self.watch();
     }
-}
 
-/// What a variable's declaration with that type says of its values.
-pub(crate) fn declared_type(catalog: &CatalogSnapshot, ty: TypeRef) -> variables::Declared {
-    let base = catalog.base_type(ty);
-    let domain = catalog.domain(ty.oid).map(|_| ty.oid);
-    variables::Declared { ty: base, domain, row: catalog.row_shape(base.oid) }
-}
-
-/// Runs `work` with what binding sees of the statement.
-fn binder<T>(cx: &ExecContext<'_>, work: impl FnOnce(&mut bind::BindContext<'_>) -> Result<T>) -> Result<T> {
-    let mut params = ParamTypes::default();
-    work(&mut bind::BindContext {
-        catalog: cx.txn.catalog().snapshot(),
-        search_path: &cx.info.search_path,
-        session: cx.info,
-        params: &mut params,
-    })
-}
-
-/// `name%TYPE`: of a variable, or of a table's column.
-fn type_like(
-    cx: &ExecContext<'_>,
-    variables: &Variables,
-    column: &sqlparser::ast::ObjectName,
-) -> Result<TypeRef> {
-    let mut table = column.clone();
-    let name = table.0.pop().and_then(|part| part.as_ident().map(|ident| ident.value.clone()));
-    let name = name.unwrap_or_default();
-    if table.0.is_empty() {
-        let invalid = || SqlError::new(SqlState::SYNTAX_ERROR, format!("invalid type name \"{name}%type\""));
-        let variable = std::slice::from_ref(&name);
-        let ty = variables.type_of(variable).ok().flatten().ok_or_else(invalid)?;
-        return Ok(variables.domain_of(variable)?.map_or(ty, TypeRef::of));
+    fn watch(&mut self) {
+        self.body.machine.watched = self.held.last().map_or(0, |(depth, _)| depth + 1);
     }
-    let found = binder(cx, |bind_cx| bind::resolve_relation(bind_cx, &table))?;
-    let column = match &*found {
-        crate::catalog::Descriptor::Table(table) => table.column_named(&name),
-        _ => None,
-    };
-    column.map(|column| column.ty).ok_or_else(|| {
-        let message = std::format!("column \"{name}\" of relation \"{}\" does not exist", found.name());
-        SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-    })
+
+    /// The regions from `depth` on have been left.
+    fn release(&mut self, depth: usize, cx: &mut ExecContext<'_>) -> Result<()> {
+        while let Some((_, held)) = self.held.pop_if(|(own, _)| *own >= depth) {
+            self.watch();
+            match held {
+                Held::Savepoint { savepoint, .. } => cx.txn.release(savepoint)?,
+                Held::Named(name) if cx.info.kept.has_cursor(&name) => cursors::close(&name, cx)?,
+                Held::Named(_) | Held::Rows(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Goes on with the handler of an error, after undoing what its block has done.
+    fn recover(&mut self, error: SqlError, cx: &mut ExecContext<'_>) -> Result<()> {
+        self.body.with(cx, |machine, env| machine.recover(env, error))?;
+        let depth = self.body.machine.depth() - 1;
+        let undone = self.held.split_off(self.held.partition_point(|(own, _)| *own < depth));
+        self.watch();
+        // The savepoints and cursors of the regions inside go with the outermost.
+        if let Some((_, Held::Savepoint { savepoint, asked, opened })) = undone.into_iter().next() {
+            cx.txn.rollback_to(&savepoint)?;
+            cx.info.effects.back_to(asked);
+            cx.info.kept.close_since(opened);
+            cx.txn.release(savepoint)?;
+        }
+        self.body.follow(cx)
+    }
+
+    /// The place of the running statement, or the context of the error in hand; then the places of the callers.
+    fn context(&mut self, target: &Target, stacked: bool, cx: &mut ExecContext<'_>) -> Result<()> {
+        let Body { machine, routine, session, catalog } = &self.body;
+        let call = CallContext::new(session, catalog);
+        let mut lines = vec![match stacked {
+            true => {
+                machine.in_handler("GET STACKED DIAGNOSTICS")?.fields().context.clone().unwrap_or_default()
+            }
+            false => shown_place(&call, routine.signature.function, routine.program.code[machine.at].place),
+        }];
+        for Caller { function, program, at } in cx.txn.callers.iter().take(self.callers).rev() {
+            let instruction = &program.code[*at];
+            if let Op::Command(
+                Command::Run { source: Source::Query(piece), .. }
+                | Command::Answers(Source::Query(piece))
+                | Command::Perform(piece)
+                | Command::Call { piece, .. },
+            ) = &instruction.op
+                && !program.is_sql
+            {
+                lines.push(format!("SQL statement \"{}\"", program.pieces[*piece].text));
+            }
+            lines.push(shown_place(&call, *function, instruction.place));
+        }
+        let value = (Datum::text(lines.join("\n")), TypeRef::of(Oid::TEXT));
+        self.body.with(cx, |machine, env| machine.put_value(env, std::slice::from_ref(target), value))
+    }
 }

@@ -2,9 +2,9 @@
 
 use super::deferred::Deferred;
 use super::lifecycle::Session;
-use super::portals::PortalState;
 use super::run;
 use crate::Result;
+use crate::exec::access::Cursor;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
 use crate::shared::usage::DatabaseCount;
@@ -90,11 +90,13 @@ impl Session {
     ) -> Result<T> {
         self.check_deferred().await?;
         for name in self.portals.holding() {
-            let mut portal = self.portals.take(&name)?;
-            if let PortalState::Cursor(cursor) = &mut portal.state {
-                Box::pin(self.with_context(async |cx| cursor.fill(cx, usize::MAX).await)).await?;
+            let mut cursor = Cursor::take(&self.info.kept, &name)?;
+            let read = Box::pin(self.with_context(async |cx| cursor.read_to_end(cx).await)).await;
+            cursor.bring_back(&self.info.kept);
+            if let Err(error) = read {
+                self.portals.remove(&name);
+                return Err(error);
             }
-            self.portals.put(&name, portal);
             // Its functions may have written rows.
             self.check_deferred().await?;
         }
@@ -180,7 +182,9 @@ impl Session {
     /// A statement failed: an implicit transaction is rolled back, a block goes to its failed state.
     pub fn fail(&mut self) {
         drop(self.info.effects.take());
+        self.info.effects.take_notices(&mut self.notices);
         self.info.kept.close_since(0);
+        self.adopt_cursors();
         match self.txn.phase {
             Phase::Idle => {}
             Phase::Implicit => self.rollback(),

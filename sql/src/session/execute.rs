@@ -292,7 +292,7 @@ impl Session {
                     }
                     return Ok(Step::Done(tag));
                 }
-                PortalState::Cursor(_) => {
+                PortalState::Cursor { .. } => {
                     return Err(SqlError::not_built("Execute of a cursor of DECLARE CURSOR"));
                 }
                 PortalState::Copy => {
@@ -396,6 +396,10 @@ impl Session {
         Ok(progress)
     }
 
+    pub(super) fn adopt_cursors(&mut self) {
+        self.portals.adopt_cursors(self.txn.savepoints.len(), self.statement_start);
+    }
+
     pub(super) fn apply(&mut self, effect: Effect) -> Result<()> {
         match effect {
             Effect::Warning(error) => self.notices.push(Notice { severity: "WARNING", error }),
@@ -424,7 +428,9 @@ impl Session {
         let session = &self.entry.handle;
         let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
         let done = session.or_interrupt(pin!(work(&mut cx))).await??;
+        info.effects.take_notices(&mut self.notices);
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
+        self.adopt_cursors();
         Ok(done)
     }
 }

@@ -1,12 +1,11 @@
 //! Portals: a statement with its parameters, on its way. Cursors of SQL's DECLARE are portals too.
 
-use super::cursor::Cursor;
 use super::meter::Spent;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
 use crate::follower::Shipped;
 use crate::info::kept::{Kept, KeptCursor};
-use crate::info::opened::no_cursor_error;
+use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
 use crate::parse::{Body, SessionStatement, TransactionModes};
 use crate::types::Datum;
@@ -14,9 +13,6 @@ use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::sync::Arc;
-
-/// Portals one session may hold open.
-const MAX_PORTALS: usize = 10_000;
 
 /// Result formats as Bind gave them: none (all text), one for all, or one per column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,8 +70,10 @@ pub enum PortalState {
         rows: std::vec::IntoIter<Vec<Datum>>,
         tag: String,
     },
-    /// A cursor of SQL's DECLARE.
-    Cursor(Box<Cursor>),
+    /// A cursor of SQL's DECLARE or of a function: `info::opened` has it.
+    Cursor {
+        scroll: bool,
+    },
     /// A FETCH or MOVE from a cursor that only moves forward.
     Fetch(Box<Fetch>),
     /// An empty query string.
@@ -168,7 +166,7 @@ pub struct Portals {
 
 impl Portals {
     pub(super) fn shown_by(shown: Arc<Kept>) -> Portals {
-        Portals { shown, ..Portals::default() }
+        Portals { unnamed: None, named: FxHashMap::default(), shown }
     }
 
     /// 34000 when there is none of that name.
@@ -183,9 +181,36 @@ impl Portals {
         found.ok_or_else(|| no_portal(name))
     }
 
-    /// Takes a cursor, by the words SQL uses.
-    pub fn take_cursor(&mut self, name: &str) -> Result<Portal> {
-        self.named.remove(name).ok_or_else(|| no_cursor_error(name))
+    /// 34000 unless there is a cursor of that name.
+    pub(super) fn require_cursor(&self, name: &str) -> Result<()> {
+        match self.named.get(name) {
+            Some(Portal { state: PortalState::Cursor { .. }, .. }) => Ok(()),
+            _ => Err(no_cursor_error(name)),
+        }
+    }
+
+    /// A statement has ended: the cursors that its functions have left open are the session's, at so many savepoints.
+    pub(super) fn adopt_cursors(&mut self, depth: usize, created: i64) {
+        let Some(Changes { closed, opened }) = self.shown.take_changes() else { return };
+        for name in closed {
+            self.named.remove(name.as_str());
+        }
+        for cursor in opened {
+            let portal = Portal {
+                prepared: Arc::new(Prepared {
+                    columns: Some(cursor.columns.clone()),
+                    ..Prepared::empty(vec![])
+                }),
+                columns: Some(cursor.columns),
+                formats: Formats::default(),
+                state: PortalState::Cursor { scroll: false },
+                hold: false,
+                depth,
+                created,
+                spent: Spent::default(),
+            };
+            self.named.insert(cursor.name.into(), portal);
+        }
     }
 
     pub fn put(&mut self, name: &str, portal: Portal) {
@@ -205,13 +230,7 @@ impl Portals {
                 format!("cursor \"{name}\" already exists"),
             ));
         }
-        if self.named.len() >= MAX_PORTALS {
-            return Err(SqlError::new(
-                SqlState::CONFIGURATION_LIMIT_EXCEEDED,
-                format!("a session can hold at most {MAX_PORTALS} portals"),
-            ));
-        }
-        Ok(())
+        check_room(self.named.len())
     }
 
     /// Removes a portal; says whether it was there.
@@ -275,6 +294,13 @@ impl Portals {
     }
 }
 
+impl Drop for Portals {
+    /// A query under way holds the picture of its session, and that holds the cursors.
+    fn drop(&mut self) {
+        self.shown.retain_cursors(|_| false);
+    }
+}
+
 fn no_portal(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("portal \"{name}\" does not exist"))
 }
@@ -282,8 +308,15 @@ fn no_portal(name: &str) -> SqlError {
 /// For `pg_cursors`.
 fn shown(portal: &Portal) -> KeptCursor {
     let (binary, scroll) = match &portal.state {
-        PortalState::Cursor(cursor) => (portal.formats.of(0) == Format::Binary, cursor.scroll),
+        PortalState::Cursor { scroll } => (portal.formats.of(0) == Format::Binary, *scroll),
         _ => (false, false),
     };
-    KeptCursor { text: portal.prepared.text(), hold: portal.hold, binary, scroll, since: portal.created }
+    KeptCursor {
+        text: portal.prepared.text(),
+        hold: portal.hold,
+        binary,
+        scroll,
+        since: portal.created,
+        state: None,
+    }
 }

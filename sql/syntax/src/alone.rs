@@ -8,7 +8,11 @@ use sqlparser::ast::Statement as Ast;
 /// Whether a statement is a body that may end transactions, or call a procedure that does.
 pub fn may_end(statement: &Statement) -> bool {
     let Body::Definition(definition) = &statement.body else { return false };
-    let Definition::Do(body) = &**definition else { return false };
+    matches!(&**definition, Definition::Do(body) if body_may_end(body))
+}
+
+/// Whether a body may end the transaction, as far as its words tell.
+pub fn body_may_end(body: &str) -> bool {
     let mut words = body.split(|c: char| !c.is_alphanumeric() && c != '_');
     words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))
 }

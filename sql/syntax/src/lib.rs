@@ -55,7 +55,7 @@ pub use element::element_of;
 pub use errors::too_deep;
 pub use identity::sequence_name;
 pub use locking::{LockName, read as read_locking};
-pub use plpgsql::ast::{Block, Piece};
+pub use plpgsql::program::Piece;
 pub use plpgsql::{only_value, parse_function};
 pub use split::{data_type, expression, parse, with_deep_stack, with_expression};
 use split::{statement, with_parser};

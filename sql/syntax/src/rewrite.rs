@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `(… rows between … exclude ties)` | `(partition by ⟨exclude ties⟩, …)` |
 //! | `rows from (f(1), g(2))` | `⟨rows from⟩(f(1), g(2))` |
+//! | `rows from (f() as (a int))` | `⟨rows from⟩(f(), ⟨function⟩(cast(a as int)))` |
 //! | `from f() as (a int)` | `from f() as ⟨function⟩(a int)` |
 //! | `insert into t (a) overriding system value` | `insert into t (a, ⟨system value⟩)` |
 //! | `join b using (id) as j` | `join b using (id, ⟨as j⟩)` |
@@ -56,6 +57,9 @@ const OPERATOR: &str = "operator ";
 const CURRENT_OF: &str = "current of ";
 /// DEFAULT VALUES as the only value of an INSERT in MERGE.
 pub const DEFAULT_VALUES: &str = "default values";
+
+/// The modifier of a type that is written as `table.column%TYPE`.
+pub const OF_COLUMN: &str = "%type";
 
 /// The count of a FETCH whose count stands in a LIMIT.
 const COUNTED: &str = "[limit]";
@@ -239,6 +243,12 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("rows", "from", _) if is_paren(&tokens, i + 2) => {
                 tokens[i] = mark(ROWS_FROM, tokens[i].span);
                 tokens.remove(i + 1);
+            }
+            ("as", _, _)
+                if open.last().is_some_and(|open| is_rows_from(&tokens, *open))
+                    && is_definition(&tokens, i) =>
+            {
+                cast_columns(&mut tokens, i);
             }
             ("as", _, _) if i > 0 && is_definition(&tokens, i) => {
                 let span = tokens[i].span;
@@ -523,4 +533,35 @@ fn is_definition(tokens: &[TokenWithSpan], at: usize) -> bool {
             word_at(tokens, at + 2),
             "select" | "values" | "with" | "table" | "insert" | "update" | "delete" | "merge"
         )
+}
+
+fn is_rows_from(tokens: &[TokenWithSpan], open: usize) -> bool {
+    let before = open.checked_sub(1).map(|at| &tokens[at].token);
+    matches!(before, Some(Token::Word(word)) if word.quote_style == Some(MARK) && word.value == ROWS_FROM)
+}
+
+/// `AS (name type, …)` at `at` becomes one more call, of a cast for each column.
+fn cast_columns(tokens: &mut Vec<TokenWithSpan>, at: usize) {
+    let span = tokens[at].span;
+    let token = |token| TokenWithSpan::new(token, span);
+    let word =
+        |value: &str, keyword| token(Token::Word(Word { value: value.into(), quote_style: None, keyword }));
+    let mut call = vec![token(Token::Comma), mark(FUNCTION, span), token(Token::LParen)];
+    let (mut end, mut depth, mut is_name) = (at + 2, 1, true);
+    while let Some(next) = tokens.get(end).cloned().filter(|_| depth > 0) {
+        depth += i32::from(next.token == Token::LParen) - i32::from(next.token == Token::RParen);
+        let ends_column = depth == 0 || (depth == 1 && next.token == Token::Comma);
+        match (is_name, ends_column) {
+            (true, _) => call.extend([
+                word("cast", Keyword::CAST),
+                token(Token::LParen),
+                next,
+                word("as", Keyword::AS),
+            ]),
+            (false, true) => call.extend([token(Token::RParen), next]),
+            (false, false) => call.push(next),
+        }
+        (end, is_name) = (end + 1, ends_column);
+    }
+    tokens.splice(at..end, call);
 }

@@ -29,6 +29,11 @@ impl ExecContext<'_> {
         CallContext::new(self.info, self.txn.catalog().snapshot())
     }
 
+    /// Takes over the notices of functions that have run inside of expressions.
+    pub(crate) fn take_notices(&mut self) {
+        self.info.effects.take_notices(self.notices);
+    }
+
     pub fn notice(&mut self, error: SqlError) {
         self.notices.push(Notice { severity: "NOTICE", error });
     }

@@ -2,9 +2,10 @@
 //! body makes a table from a query. `dispatch` knows all of them and implements this.
 
 use super::variables::{Returned, Variables};
-use super::{ExecContext, RowSink};
+use super::{ExecContext, Progress, RowSink};
 use crate::Oid;
 use crate::Result;
+use crate::kernels::set::Rows as Values;
 use crate::plan::{Plan, TriggerPlan};
 use crate::types::Datum;
 use futures::future::BoxFuture;
@@ -21,6 +22,9 @@ pub(crate) trait Runner: Sync {
         sink: &'r mut dyn RowSink,
     ) -> BoxFuture<'r, Result<String>>;
 
+    /// A plan that is about to run, a part at a time.
+    fn start(&self, plan: &Arc<Plan>, params: Vec<Datum>) -> Box<dyn Running>;
+
     /// Calls a function that runs statements: one answer, unless it returns a set. `types` are the arguments'.
     fn call_function<'r>(
         &self,
@@ -28,7 +32,7 @@ pub(crate) trait Runner: Sync {
         types: &'r [Oid],
         args: Vec<Datum>,
         cx: &'r mut ExecContext<'_>,
-    ) -> BoxFuture<'r, Result<Vec<Datum>>>;
+    ) -> BoxFuture<'r, Result<Values>>;
 
     /// Runs the body of a trigger's function.
     fn run_trigger<'r>(
@@ -37,4 +41,15 @@ pub(crate) trait Runner: Sync {
         variables: Variables,
         cx: &'r mut ExecContext<'_>,
     ) -> BoxFuture<'r, Result<Returned>>;
+}
+
+/// A plan under way.
+pub(crate) trait Running: Send {
+    /// Goes on for at most `max_rows` rows; `None`: all.
+    fn go_on<'r>(
+        &'r mut self,
+        cx: &'r mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &'r mut dyn RowSink,
+    ) -> BoxFuture<'r, Result<Progress>>;
 }

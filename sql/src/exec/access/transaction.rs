@@ -1,5 +1,6 @@
 //! One transaction of a session as executors see it: its snapshots, savepoints and commit.
 
+use super::Caller;
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
 use super::tally::{Lasting, Tally};
@@ -56,6 +57,8 @@ pub struct TxnHandle {
     pub(crate) large_objects: OpenObjects,
     pub(crate) audit: Audit,
     pub(crate) tally: Tally,
+    /// The bodies around the running statement, the outermost first.
+    pub(crate) callers: Vec<Caller>,
 }
 
 /// A place to roll back to.
@@ -99,6 +102,7 @@ impl TxnHandle {
             large_objects: OpenObjects::default(),
             audit: Audit::default(),
             tally: Tally::default(),
+            callers: Vec::new(),
         }
     }
 
@@ -127,6 +131,19 @@ impl TxnHandle {
         self.view = None;
         if let Some(txn) = &mut self.open {
             txn.start_statement();
+        }
+    }
+
+    /// Whether there is a running statement whose snapshot others can share.
+    pub(crate) fn has_statement(&self) -> bool {
+        self.open.as_ref().is_none_or(|txn| txn.running_statement().is_some())
+    }
+
+    /// Lets the store's transaction have a running statement, which `outer_statement` can keep.
+    pub(crate) fn ensure_statement(&mut self, node: &SqlNode) {
+        self.open(node);
+        if !self.has_statement() {
+            self.start_statement();
         }
     }
 
@@ -339,6 +356,7 @@ impl TxnHandle {
             catalog.ok_or_else(|| SqlError::internal("the database of a running procedure is gone"))?;
         let mut next = TxnHandle::new(self.options, catalog, self.locks.clone());
         (next.may_end, next.ended) = (self.may_end, self.ended + 1);
+        next.callers = std::mem::take(&mut self.callers);
         Ok(std::mem::replace(self, next))
     }
 

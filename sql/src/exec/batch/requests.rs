@@ -1,17 +1,16 @@
 //! The way from a running query to its transaction, which the query's driver (`run`) holds: row locks and calls of
 //! the user's functions are requests to it, served one after the other.
 
-use super::env::QueryEnv;
 use crate::exec::access::ExecContext;
-use crate::exec::access::lock::{Taken, policy, take};
-use crate::expr::UserFunctions;
+use crate::exec::access::lock::{Taken, lock_tables, policy, take};
 use crate::ir::RowLock;
+use crate::kernels::set::Rows as Values;
 use crate::node::SqlNode;
-use crate::plan::TableUse;
+use crate::plan::{Plan, TableUse};
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task;
@@ -27,6 +26,8 @@ pub(super) struct SessionRequests {
     pub(super) members: Arc<Mutex<Vec<TableUse>>>,
     /// The driver's task: it cannot wait for itself.
     driver: Option<task::Id>,
+    /// Tables that have been locked for its functions.
+    pub(super) locked: Arc<RwLock<Vec<Oid>>>,
 }
 
 /// What only the driver can do.
@@ -34,7 +35,9 @@ pub(super) enum Request {
     /// Locks one row.
     Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, answer: oneshot::Sender<Result<Taken>> },
     /// Runs a function's body.
-    Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, answer: oneshot::Sender<Result<Vec<Datum>>> },
+    Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, answer: oneshot::Sender<Result<Values>> },
+    /// Locks the tables of a query in a function.
+    Tables { plan: Arc<Plan>, answer: oneshot::Sender<Result<()>> },
 }
 
 impl SessionRequests {
@@ -45,39 +48,38 @@ impl SessionRequests {
     ) -> (SessionRequests, mpsc::UnboundedReceiver<Request>) {
         let (requests, received) = mpsc::unbounded_channel();
         (
-            SessionRequests { node, requests, writable, members: Arc::default(), driver: task::try_id() },
+            SessionRequests {
+                node,
+                requests,
+                writable,
+                members: Arc::default(),
+                driver: task::try_id(),
+                locked: Arc::default(),
+            },
             received,
         )
     }
 
     pub(super) async fn lock(&self, table: &Arc<TableCodec>, key: Key, lock: RowLock) -> Result<Taken> {
-        let (answer, taken) = oneshot::channel();
-        self.send(Request::Lock { table: table.clone(), key, lock, answer })?;
-        taken.await.map_err(|_| gone())?
+        self.ask(|answer| Request::Lock { table: table.clone(), key, lock, answer }).await
     }
 
-    fn send(&self, request: Request) -> Result<()> {
-        self.requests.send(request).map_err(|_| gone())
+    pub(super) async fn ask<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<Result<T>>) -> Request,
+    ) -> Result<T> {
+        let (answer, answered) = oneshot::channel();
+        self.requests.send(request(answer)).map_err(|_| gone())?;
+        answered.await.map_err(|_| gone())?
+    }
+
+    pub(super) fn is_driver(&self) -> bool {
+        self.driver.is_some() && self.driver == task::try_id()
     }
 }
 
 fn gone() -> SqlError {
     SqlError::internal("the query's driver is gone")
-}
-
-impl UserFunctions for QueryEnv {
-    /// Expressions are evaluated without a pause: the thread waits, and another one takes over its other work.
-    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Vec<Datum>> {
-        if self.session.driver.is_some() && self.session.driver == task::try_id() {
-            return Err(SqlError::not_built("calling a user-defined function in this context"));
-        }
-        let _waiting = self.session.node.engine.waiting_call()?;
-        let (answer, answers) = oneshot::channel();
-        self.session.send(Request::Call { function, types: types.to_vec(), args: args.to_vec(), answer })?;
-        #[expect(clippy::disallowed_methods, reason = "a thread of queries, not of the network")]
-        let answered = task::block_in_place(|| answers.blocking_recv());
-        answered.map_err(|_| gone())?
-    }
 }
 
 impl Request {
@@ -89,6 +91,9 @@ impl Request {
                 let since = cx.txn.open(cx.node).statement_ts();
                 let taken = take(cx, &table.table.name, &key, since, lock.strength, wait).await;
                 let _ = answer.send(taken);
+            }
+            Request::Tables { plan, answer } => {
+                let _ = answer.send(lock_tables(cx, &plan).await);
             }
             Request::Call { function, types, args, answer } => {
                 let answers = cx.runner.call_function(function, &types, args, cx).await;

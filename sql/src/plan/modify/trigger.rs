@@ -1,4 +1,4 @@
-//! The triggers of a table, each with its function's body, and its WHEN: compiled over the row as it was, then the row as
+//! The triggers of a table, each with its WHEN: compiled over the row as it was, then the row as
 //! it is to be.
 
 use super::{ModifyPlan, TriggerPlan};
@@ -6,7 +6,6 @@ use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{FromIndex, Query};
-use crate::plan::RoutineBody;
 use crate::plan::table_read::slot_of;
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, bind, parse};
@@ -32,12 +31,9 @@ pub(crate) fn plans(
         .collect();
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     let plan = |trigger: &Trigger| {
-        let function = catalog.function(trigger.function);
-        let function = function.ok_or_else(|| SqlError::internal("trigger without its function"))?;
         let condition = trigger.condition.as_ref();
         let condition = condition.map(|text| stored_condition(catalog, table, text)).transpose()?;
-        let body = RoutineBody::new(crate::parse::plpgsql::parse(&function.body)?);
-        Ok(Arc::new(TriggerPlan { trigger: trigger.clone(), body, condition }))
+        Ok(Arc::new(TriggerPlan { trigger: trigger.clone(), condition }))
     };
     triggers.into_iter().map(plan).collect()
 }

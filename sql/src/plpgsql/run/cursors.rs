@@ -1,156 +1,314 @@
-//! OPEN, FETCH, MOVE and CLOSE. The query runs when its cursor opens, and the rows are kept (`info::opened`).
+//! Rows that a body reads a few at a time: cursors, loops over queries, RETURN QUERY. And what a COMMIT does to them.
 
-use super::{Rows, Run, binder, declared_type};
-use crate::exec::access::ExecContext;
-use crate::parse::plpgsql::ast::{Direction, Given, Into, Source};
-use crate::parse::{FetchDirection, Piece};
-use crate::resources::HeldRows;
-use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, bind};
+use super::super::ending::end_transaction;
+use super::statements::{FirstRows, Ready};
+use super::{Held, Run};
+use crate::exec::access::cursor::{Back, is_query, only_reads};
+use crate::exec::access::{Cursor, ExecContext, MayEnd};
+use crate::expr::routine::Rows;
+use crate::info::kept::KeptCursor;
+use crate::ir::OutputColumn;
+use crate::parse::FetchDirection;
+use crate::parse::plpgsql::program::{Direction, Slot, Source, Target};
+use crate::plan::PlanKind;
+use crate::types::{Datum, RowShape};
+use crate::words::Ending;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
 
-impl Run<'_> {
-    /// Without a source the cursor is one that was declared with its query.
-    pub(super) async fn open(
+/// Rows that a loop reads ahead: at first, and then. They are PostgreSQL's numbers, which the query's functions can tell.
+const AHEAD: [usize; 2] = [10, 50];
+
+/// Rows that RETURN QUERY converts at once.
+const ANSWERS_AT_ONCE: usize = 1024;
+
+impl Run {
+    /// Moves a cursor; the first of the rows on its way, and how many it were.
+    async fn moved(
         &mut self,
-        variable: &str,
-        no_scroll: bool,
-        source: Option<&Source>,
-        args: &[Given],
+        cursor: &mut Cursor,
+        (direction, most): (FetchDirection, usize),
         cx: &mut ExecContext<'_>,
-    ) -> Result<()> {
-        let target = [variable.to_owned()];
-        if self.variables.type_of(&target)?.map(|ty| ty.oid) != Some(Oid::REFCURSOR) {
-            let message = std::format!("variable \"{variable}\" must be of type cursor or refcursor");
-            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-        }
-        let (columns, rows) = match source {
-            Some(source) => self.source(source, cx).await?,
-            None => self.bound_rows(variable, args, cx).await?,
-        };
-        let columns = columns.ok_or_else(|| {
-            SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, "cannot open a query without rows as cursor")
-        })?;
-        let mut held = HeldRows::default();
-        rows.iter().try_for_each(|row| held.add(&cx.node.engine, row))?;
-        let name = match self.variables.value(variable)? {
-            Datum::Text(name) => name.to_string(),
-            _ => {
-                let name = cx.info.kept.unnamed_cursor();
-                self.variables.set(&target, Datum::text(&name))?;
-                name
-            }
-        };
-        let bound = self.bound.iter().rev().find(|(name, _)| source.is_none() && name == variable);
-        let only_forward = no_scroll || bound.is_some_and(|(_, cursor)| cursor.no_scroll);
-        cx.info.kept.open(&name, only_forward, columns, (rows, held))
+    ) -> Result<FirstRows> {
+        let (session, mut first) = (self.body.session.clone(), FirstRows { most, ..FirstRows::default() });
+        let fetched = cursor.fetch(&mut cx.with_info(&session), direction, &mut first).await;
+        fetched.map_err(SqlError::past_replanning)?;
+        self.body.follow(cx)?;
+        Ok(first)
     }
 
-    /// The rows of a bound cursor's query, which sees its arguments.
-    async fn bound_rows(
+    async fn next_rows(
         &mut self,
-        variable: &str,
-        given: &[Given],
+        cursor: &mut Cursor,
+        count: usize,
         cx: &mut ExecContext<'_>,
-    ) -> Result<Rows> {
-        let wrong = |message: String| SqlError::new(SqlState::SYNTAX_ERROR, message);
-        let bound =
-            self.bound.iter().rev().find(|(name, _)| name == variable).map(|(_, cursor)| cursor.clone());
-        let cursor =
-            bound.ok_or_else(|| wrong("cursor FOR loop must use a bound cursor variable".to_owned()))?;
-        if given.is_empty() && !cursor.args.is_empty() {
-            return Err(wrong(std::format!("cursor \"{variable}\" has arguments")));
-        }
-        let mut values = vec![None; cursor.args.len()];
-        for (at, (name, text)) in given.iter().enumerate() {
-            let place = match name {
-                Some(name) => cursor.args.iter().position(|(own, _)| own == name).ok_or_else(|| {
-                    wrong(std::format!("cursor \"{variable}\" has no argument named \"{name}\""))
-                })?,
-                None => at,
-            };
-            let value = self.any_value(text, cx).await?;
-            let slot = values.get_mut(place);
-            *slot.ok_or_else(|| wrong(std::format!("too many arguments for cursor \"{variable}\"")))? =
-                Some(value);
-        }
-        let mark = self.variables.mark();
-        for ((name, ty), value) in cursor.args.iter().zip(values) {
-            let (value, from) =
-                value.ok_or_else(|| wrong(std::format!("not enough arguments for cursor \"{variable}\"")))?;
-            let ty = binder(cx, |bind_cx| bind::resolve_type(bind_cx, ty))?;
-            let declared = declared_type(cx.txn.catalog().snapshot(), ty);
-            let value = self.converted(value, from, declared.ty, cx).await?;
-            self.variables.add_declared(name, declared, value);
-        }
-        let rows = self.query(&cursor.query, cx).await;
-        self.variables.back_to(mark);
-        rows
+    ) -> Result<Vec<Vec<Datum>>> {
+        Ok(self.moved(cursor, (FetchDirection::Forward(Some(count as i64)), count), cx).await?.rows)
     }
 
-    /// FETCH, and MOVE without `into`.
-    pub(super) async fn fetch(
+    /// As `moved`, for the cursor of a name; also its columns.
+    async fn moved_by_name(
         &mut self,
-        variable: &str,
-        direction: &Direction,
-        into: Option<&Into>,
-        cx: &mut ExecContext<'_>,
-    ) -> Result<()> {
-        let direction = match direction {
-            Direction::Forward(None) => FetchDirection::Forward(None),
-            Direction::Backward(None) => FetchDirection::Backward(None),
-            Direction::Forward(Some(count)) => FetchDirection::Forward(Some(self.count(count, cx).await?)),
-            Direction::Backward(Some(count)) => FetchDirection::Backward(Some(self.count(count, cx).await?)),
-            Direction::Absolute(count) => FetchDirection::Absolute(self.count(count, cx).await?),
-            Direction::Relative(count) => FetchDirection::Relative(self.count(count, cx).await?),
-        };
-        let (columns, rows) = self.fetched(variable, direction, cx).await?;
-        match into {
-            Some(into) => self.put(Some(into), columns.as_deref(), rows, cx).await,
-            None => self.variables.set(&["found".to_owned()], Datum::Bool(self.rows > 0)),
-        }
-    }
-
-    /// Moves the cursor; the rows on its way.
-    pub(super) async fn fetched(
-        &mut self,
-        variable: &str,
+        name: &str,
         direction: FetchDirection,
         cx: &mut ExecContext<'_>,
-    ) -> Result<Rows> {
-        let (name, kept) = (self.cursor_name(variable)?, cx.info.kept.clone());
-        let mut cursor = kept.take_opened(&name)?;
-        let rows = cursor.fetch(direction);
-        let columns = cursor.columns.clone();
-        kept.put_opened(cursor);
-        let rows = rows?;
-        self.rows = rows.len() as u64;
-        Ok((Some(columns), rows))
+    ) -> Result<(FirstRows, Arc<RowShape>)> {
+        let mut cursor = Cursor::take(&cx.info.kept, name)?;
+        let (moved, shape) = (self.moved(&mut cursor, (direction, 1), cx).await, cursor.shape.clone());
+        cursor.bring_back(&cx.info.kept);
+        Ok((moved?, shape))
     }
 
-    async fn count(&mut self, text: &Piece, cx: &mut ExecContext<'_>) -> Result<i64> {
-        if let Ok(count) = text.parse() {
-            return Ok(count);
+    /// A cursor without a name. What changes or locks rows does all of that before the body goes on.
+    async fn unnamed(
+        &mut self,
+        ready: &Ready,
+        shape: Arc<RowShape>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Box<Cursor>> {
+        let (session, plan) = (self.body.session.clone(), &ready.planned.plan);
+        let inner = &mut cx.with_info(&session);
+        self.begin(ready, inner).await?;
+        let mut cursor =
+            Cursor::open(("", shape), (plan.clone(), vec![]), ready.params.clone(), Back::Never, inner);
+        if !only_reads(plan) {
+            cursor.read_to_end(inner).await?;
         }
-        match self.value(text, TypeRef::of(Oid::INT4), cx).await? {
-            Datum::Int4(count) => Ok(i64::from(count)),
-            _ => {
-                let message = "relative or absolute cursor position is null";
-                Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message))
+        Ok(cursor)
+    }
+
+    /// FOR over the rows of a statement.
+    pub(super) async fn begin_rows(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
+        let ready = self.ready(source, cx).await?;
+        let shape = cursor_shape(&ready)?;
+        let opened = self.unnamed(&ready, shape.clone(), cx).await;
+        let mut cursor = opened.map_err(|error| self.failed(error, &ready))?;
+        let rows = self.next_rows(&mut cursor, AHEAD[0], cx).await?;
+        ready.count(rows.len() as u64, cx);
+        let has_more = rows.len() == AHEAD[0];
+        if has_more {
+            self.hold(Held::Rows(cursor));
+        }
+        self.body.machine.begin_rows(Rows { shape, rows }, has_more);
+        Ok(())
+    }
+
+    /// FOR over a cursor that has just been opened.
+    pub(super) fn begin_through(&mut self, variable: Slot, cx: &ExecContext<'_>) -> Result<()> {
+        let name = self.cursor_name(variable)?;
+        let cursor = Cursor::take(&cx.info.kept, &name)?;
+        let shape = cursor.shape.clone();
+        cursor.bring_back(&cx.info.kept);
+        self.hold(Held::Named(name));
+        self.body.machine.begin_rows(Rows { shape, rows: vec![] }, true);
+        Ok(())
+    }
+
+    /// For the region that is about to begin.
+    fn hold(&mut self, held: Held) {
+        self.held.push((self.body.machine.depth(), held));
+        self.watch();
+    }
+
+    /// For the innermost loop. A cursor that has a name stands on the row of each turn.
+    pub(super) async fn more_rows(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
+        let (depth, mut held) =
+            self.held.pop().ok_or_else(|| SqlError::internal("a loop without its rows"))?;
+        let rows = match &mut held {
+            Held::Rows(cursor) => self.next_rows(cursor, AHEAD[1], cx).await,
+            Held::Named(name) => self
+                .moved_by_name(name, FetchDirection::Forward(Some(1)), cx)
+                .await
+                .map(|(first, _)| first.rows),
+            Held::Savepoint { .. } => Err(SqlError::internal("a loop over a savepoint")),
+        };
+        self.held.push((depth, held));
+        self.body.machine.more_rows(rows?);
+        Ok(())
+    }
+
+    /// RETURN QUERY, and the last statement of a body in SQL that returns a set.
+    pub(super) async fn all_answers(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
+        let ready = self.ready(source, cx).await?;
+        let count = self.keep_answers(&ready, cx).await.map_err(|error| self.failed(error, &ready))?;
+        ready.count(count, cx);
+        self.body.machine.row_count = count;
+        self.set_found();
+        Ok(())
+    }
+
+    async fn keep_answers(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<u64> {
+        let shape = ready.planned.shape.clone().ok_or_else(|| {
+            SqlError::new(SqlState::SYNTAX_ERROR, format!("{} query does not return tuples", ready.command()))
+        })?;
+        self.body.with(cx, |_, env| env.check_answers(&shape))?;
+        let (mut cursor, mut count, node) = (self.unnamed(ready, shape.clone(), cx).await?, 0, cx.node);
+        loop {
+            let rows = self.next_rows(&mut cursor, ANSWERS_AT_ONCE, cx).await?;
+            let (read, answers) = (rows.len(), &mut self.answers);
+            self.body.with(cx, |_, env| {
+                rows.into_iter()
+                    .try_for_each(|row| answers.push(&node.engine, env.row_as_answer(&shape, row)?))
+            })?;
+            count += read as u64;
+            if read < ANSWERS_AT_ONCE {
+                return Ok(count);
             }
         }
     }
 
-    fn cursor_name(&self, variable: &str) -> Result<String> {
-        match self.variables.value(variable)? {
-            Datum::Text(name) => Ok(name.to_string()),
-            _ => {
-                let message = std::format!("cursor variable \"{variable}\" is null");
-                Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message))
-            }
+    pub(super) async fn open(
+        &mut self,
+        variable: Slot,
+        scroll: Option<bool>,
+        source: Source,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let given = self.given_name(variable)?;
+        match &given {
+            Some(name) => cx.info.kept.check_unused(name)?,
+            None => self.check_changeable(variable)?,
         }
+        let ready = self.ready(source, cx).await?;
+        let name = given.unwrap_or_else(|| cx.info.kept.unnamed_cursor());
+        cx.info.kept.check_unused(&name)?;
+        let (shape, session) = (cursor_shape(&ready)?, self.body.session.clone());
+        let opened = self.named((&name, shape), scroll, &ready, &mut cx.with_info(&session)).await;
+        let cursor = opened.map_err(|error| self.failed(error, &ready))?;
+        let kept = KeptCursor {
+            text: ready.text.clone(),
+            hold: false,
+            binary: false,
+            scroll: cursor.is_scrollable(),
+            since: cx.info.statement_start,
+            state: Some(cursor),
+        };
+        let columns: Vec<OutputColumn> = ready.planned.plan.columns.clone().unwrap_or_default();
+        cx.info.kept.open(&name, kept, columns.into());
+        self.body.machine.frame.values[variable] = Datum::text(name);
+        self.body.follow(cx)
     }
 
-    pub(super) fn close(&mut self, variable: &str, cx: &ExecContext<'_>) -> Result<()> {
-        cx.info.kept.take_opened(&self.cursor_name(variable)?).map(drop)
+    async fn named(
+        &mut self,
+        name: (&str, Arc<RowShape>),
+        scroll: Option<bool>,
+        ready: &Ready,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Box<Cursor>> {
+        let plan = &ready.planned.plan;
+        if let PlanKind::Denied(error) = &plan.kind {
+            return Err(error.clone());
+        }
+        self.begin(ready, cx).await?;
+        let back = if is_query(plan) { Back::of(scroll, plan, Back::Kept) } else { Back::Kept };
+        let keyed = ready.planned.keyed(&ready.text, cx.info)?;
+        let mut cursor = Cursor::open(name, keyed, ready.params.clone(), back, cx);
+        if !is_query(plan) {
+            cursor.read_to_end(cx).await?;
+        }
+        Ok(cursor)
+    }
+
+    /// FETCH, and MOVE without targets.
+    pub(super) async fn fetch(
+        &mut self,
+        variable: Slot,
+        direction: Direction,
+        targets: &[Target],
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let name = self.cursor_name(variable)?;
+        let mut count = || {
+            let given = self
+                .body
+                .machine
+                .operands
+                .pop()
+                .ok_or_else(|| SqlError::internal("a move without its count"))?;
+            match self.body.with(cx, |_, env| env.value_as(given, Oid::INT4))? {
+                Datum::Int4(count) => Ok(i64::from(count)),
+                _ => Err(SqlError::new(
+                    SqlState::NULL_VALUE_NOT_ALLOWED,
+                    "relative or absolute cursor position is null",
+                )),
+            }
+        };
+        let direction = match direction {
+            Direction::Fixed(direction) => direction,
+            Direction::Forward => FetchDirection::Forward(Some(count()?)),
+            Direction::Backward => FetchDirection::Backward(Some(count()?)),
+            Direction::Absolute => FetchDirection::Absolute(count()?),
+            Direction::Relative => FetchDirection::Relative(count()?),
+        };
+        let (mut first, shape) = self.moved_by_name(&name, direction, cx).await?;
+        self.body.machine.row_count = first.count;
+        self.set_found();
+        if targets.is_empty() {
+            return Ok(());
+        }
+        self.body.with(cx, |machine, env| machine.put_row(env, targets, &shape, first.rows.pop()))
+    }
+
+    fn given_name(&self, variable: Slot) -> Result<Option<String>> {
+        let frame = &self.body.machine.frame;
+        if frame.types[variable].ty.oid != Oid::REFCURSOR {
+            let name = &self.body.routine.program.variables[variable].name;
+            let message = format!("variable \"{name}\" must be of type cursor or refcursor");
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        Ok(match &frame.values[variable] {
+            Datum::Text(name) => Some(name.to_string()),
+            _ => None,
+        })
+    }
+
+    pub(super) fn cursor_name(&self, variable: Slot) -> Result<String> {
+        self.given_name(variable)?.ok_or_else(|| {
+            let name = &self.body.routine.program.variables[variable].name;
+            SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, format!("cursor variable \"{name}\" is null"))
+        })
+    }
+
+    /// COMMIT and ROLLBACK.
+    pub(super) async fn end_transaction(&mut self, ending: Ending, cx: &mut ExecContext<'_>) -> Result<()> {
+        self.read_loops_to_end(cx).await?;
+        end_transaction(cx, ending).await?;
+        self.body.follow(cx)
+    }
+
+    /// Before the transaction may end, here or in a procedure that is called: the loops go on with rows that they keep.
+    pub(super) async fn read_loops_to_end(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
+        if cx.txn.may_end != MayEnd::Yes {
+            return Ok(());
+        }
+        let session = self.body.session.clone();
+        for (_, held) in &mut self.held {
+            if let Held::Named(name) = held {
+                *held = Held::Rows(Cursor::of_state(cx.info.kept.close(name)?)?);
+            }
+            if let Held::Rows(cursor) = held {
+                cursor.read_to_end(&mut cx.with_info(&session)).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn close(name: &str, cx: &ExecContext<'_>) -> Result<()> {
+    cx.info.kept.close(name)?;
+    cx.info.locks.identity.forget_cursor(name);
+    Ok(())
+}
+
+/// The fields of the rows of a statement that is opened as a cursor.
+fn cursor_shape(ready: &Ready) -> Result<Arc<RowShape>> {
+    match (&ready.planned.shape, &ready.planned.plan.kind) {
+        (Some(shape), _) => Ok(shape.clone()),
+        (None, PlanKind::Denied(error)) => Err(error.clone()),
+        (None, _) => {
+            let message = format!("cannot open {} query as cursor", ready.command());
+            Err(SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, message))
+        }
     }
 }

@@ -1,16 +1,19 @@
 //! DECLARE, FETCH, MOVE, CLOSE.
 
 use super::{Outcome, done};
-use crate::exec::access::{Progress, RowSink};
+use crate::bind::ParamTypes;
+use crate::exec::access::cursor::Back;
+use crate::exec::access::{Cursor, Progress, RowSink};
+use crate::expr::routine::shape_of;
 use crate::info::opened::no_cursor_error;
 use crate::parse::{FetchDirection, SessionStatement, Statement};
 use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
-use crate::session::cursor::{Counted, Cursor};
 use crate::session::lifecycle::{Session, Step};
 use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
 use crate::session::run;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
+use std::pin::pin;
 use std::sync::Arc;
 
 impl Session {
@@ -49,20 +52,28 @@ impl Session {
             Some((plan, tables)) => (plan, tables),
             None => (plan.clone(), vec![]),
         };
-        self.locks().identity.place_cursor(name, &tables, None);
-        let cursor = Cursor::new(dispatch::start(&plan, params), *scroll == Some(true) || *hold, tables);
+        let back = Back::of(*scroll, &plan, if *hold { Back::Kept } else { Back::Never });
+        let shape =
+            shape_of(prepared.columns.iter().flat_map(|all| all.iter()).map(|c| (c.name.as_str(), c.ty)));
+        let info = self.info()?;
+        let mut cursor =
+            Cursor::open((name.as_str(), shape), (plan, tables), params, back, &mut self.context(&info)?);
+        if *hold {
+            cursor.hold();
+        }
         let format = if *binary { Format::Binary } else { Format::Text };
         let portal = Portal {
             columns: prepared.columns.clone(),
             prepared: prepared.clone(),
             formats: Formats(smallvec::smallvec![format]),
-            state: PortalState::Cursor(Box::new(cursor)),
+            state: PortalState::Cursor { scroll: cursor.is_scrollable() },
             hold: *hold,
             depth: self.txn.savepoints.len(),
             created: self.statement_start,
             spent: Default::default(),
         };
         self.portals.put(name, portal);
+        cursor.bring_back(&info.kept);
         done("DECLARE CURSOR")
     }
 
@@ -70,7 +81,7 @@ impl Session {
     fn keyed(&mut self, statement: &Statement, types: &[Oid]) -> Result<Option<(Arc<Plan>, Vec<Oid>)>> {
         let info = self.info()?;
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("the query has begun")).clone();
-        prepare_cursor(&PlanContext { catalog, info }, statement, types)
+        prepare_cursor(&PlanContext { catalog, info }, statement, ParamTypes::declared(types))
     }
 
     pub(super) async fn fetch(
@@ -79,22 +90,21 @@ impl Session {
         direction: FetchDirection,
         move_only: bool,
     ) -> Result<Outcome> {
-        let mut portal = self.portals.take_cursor(name)?;
-        let result = self.fetch_from(name, &mut portal, direction, move_only).await;
-        self.portals.put(name, portal);
+        self.portals.require_cursor(name)?;
+        let mut cursor = Cursor::take(&self.info.kept, name)?;
+        let result = self.fetch_from(name, &mut cursor, direction, move_only).await;
+        cursor.bring_back(&self.info.kept);
         result
     }
 
-    pub(super) async fn fetch_from(
+    async fn fetch_from(
         &mut self,
         name: &str,
-        portal: &mut Portal,
+        cursor: &mut Cursor,
         direction: FetchDirection,
         move_only: bool,
     ) -> Result<Outcome> {
-        let PortalState::Cursor(cursor) = &mut portal.state else { return Err(no_cursor_error(name)) };
-        if !cursor.scroll {
-            let forward = cursor.rows.forward(direction)?;
+        if let Some(forward) = cursor.passes(direction)? {
             return Ok(Outcome::Next(PortalState::Fetch(Box::new(Fetch {
                 cursor: name.to_owned(),
                 skip: forward.skip,
@@ -103,10 +113,7 @@ impl Session {
                 move_only,
             }))));
         }
-        let mut rows = self.with_context(async |cx| cursor.scroll(cx, direction).await).await?;
-        let keys = cursor.rows.row().map(|row| cursor.keys(row));
-        self.locks().identity.place_cursor(name, &cursor.tables, keys);
-        rows.iter_mut().for_each(|row| row.truncate(row.len() - cursor.tables.len()));
+        let rows = self.with_context(async |cx| cursor.scroll(cx, direction).await).await?;
         let word = if move_only { "MOVE" } else { "FETCH" };
         let tag = format!("{word} {}", rows.len());
         let rows = if move_only { Vec::new() } else { rows };
@@ -120,16 +127,31 @@ impl Session {
         max_rows: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Step> {
-        let mut portal = self.portals.take_cursor(&fetch.cursor)?;
-        let PortalState::Cursor(cursor) = &mut portal.state else {
-            return Err(no_cursor_error(&fetch.cursor));
-        };
-        let result = self.fetch_rows(cursor, fetch, max_rows, sink).await;
-        self.portals.put(&fetch.cursor, portal);
+        let mut cursor = Cursor::take(&self.info.kept, &fetch.cursor)?;
+        let result = self.fetch_rows(&mut cursor, fetch, max_rows, sink).await;
+        cursor.bring_back(&self.info.kept);
         result
     }
 
-    pub(super) async fn fetch_rows(
+    /// Moves a cursor on, and does what the functions of its query ask of the session.
+    async fn pass(
+        &mut self,
+        cursor: &mut Cursor,
+        most: Option<u64>,
+        sink: Option<&mut dyn RowSink>,
+    ) -> Result<(u64, Progress)> {
+        let info = self.info()?;
+        self.ensure_handle()?;
+        let (handle, session) = (self.txn.handle.as_mut().expect("ensured above"), &self.entry.handle);
+        let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
+        let passed = session.or_interrupt(pin!(cursor.pass(&mut cx, most, sink))).await??;
+        session.cancel.check()?;
+        info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
+        self.adopt_cursors();
+        Ok(passed)
+    }
+
+    async fn fetch_rows(
         &mut self,
         cursor: &mut Cursor,
         fetch: &mut Fetch,
@@ -149,20 +171,9 @@ impl Session {
                     Step::Suspended
                 });
             }
-            let Some(execution) = &mut cursor.execution else {
-                return Ok(Step::Done(format!("{word} {}", fetch.sent)));
-            };
             let hidden = skipping || fetch.move_only;
             let shown: Option<&mut dyn RowSink> = if hidden { None } else { Some(&mut *sink) };
-            let mut counted = Counted { sink: shown, rows: 0, keys: cursor.tables.len(), last: vec![] };
-            let progress = self.execute(execution, wanted, &mut counted).await?;
-            let rows = counted.rows;
-            let ended = matches!(progress, Progress::Done(_)) && wanted.is_none_or(|wanted| rows < wanted);
-            let row = Some(&counted.last[..]).filter(|_| !ended);
-            if rows > 0 || ended {
-                self.locks().identity.place_cursor(&fetch.cursor, &cursor.tables, row);
-            }
-            cursor.rows.position += rows as usize;
+            let (rows, progress) = self.pass(cursor, wanted, shown).await?;
             if skipping {
                 fetch.skip -= rows;
             } else {
@@ -171,9 +182,11 @@ impl Session {
                 allowed = allowed.map(|n| n - rows);
             }
             match progress {
-                Progress::Done(_) => cursor.execution = None,
+                Progress::Done(_) if wanted.is_none_or(|wanted| rows < wanted) => {
+                    return Ok(Step::Done(format!("{word} {}", fetch.sent)));
+                }
                 Progress::Paused => return Ok(Step::Paused),
-                Progress::Suspended => {}
+                Progress::Done(_) | Progress::Suspended => {}
             }
         }
     }

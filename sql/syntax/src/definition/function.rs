@@ -159,7 +159,7 @@ fn returned(c: &mut Cursor<'_>) -> Result<Returned> {
         return c.items_in_parentheses(argument).map(Returned::Table);
     }
     let is_set = c.take(&["setof"]);
-    let ty = c.part(|p| p.parse_data_type())?;
+    let ty = data_type(c)?;
     Ok(if is_set { Returned::SetOf(ty) } else { Returned::Value(ty) })
 }
 
@@ -188,19 +188,32 @@ fn argument(c: &mut Cursor<'_>) -> Result<Argument> {
             || matches!(c.word(), Some("default" | "order"))
     };
     let mut behind = None;
-    let alone = c.part(|p| p.parse_data_type()).ok().filter(|_| ends(c));
+    let alone = data_type(c).ok().filter(|_| ends(c));
     let (name, ty) = match alone {
         Some(ty) => (None, ty),
         None => {
             c.at = start;
             let name = c.ident()?;
             behind = mode(c)?;
-            (Some(name), c.part(|p| p.parse_data_type())?)
+            (Some(name), data_type(c)?)
         }
     };
     let has_default = c.take(&["default"]) || c.take_token(&Token::Eq);
     let default = if has_default { Some(c.part(|p| p.parse_expr())?) } else { None };
     Ok(Argument { mode: before.or(behind).unwrap_or(ArgumentMode::In), name, ty, default })
+}
+
+/// A type's name, or `table.column%TYPE` as the name of the column with the modifier `OF_COLUMN`.
+fn data_type(c: &mut Cursor<'_>) -> Result<DataType> {
+    let start = c.at;
+    if let Ok(name) = c.object_name()
+        && c.take_token(&Token::Mod)
+        && c.take(&["type"])
+    {
+        return Ok(DataType::Custom(name, vec![crate::rewrite::OF_COLUMN.to_owned()]));
+    }
+    c.at = start;
+    c.part(|p| p.parse_data_type())
 }
 
 /// The mode of an argument, before or behind its name.

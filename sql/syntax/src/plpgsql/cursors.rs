@@ -1,124 +1,213 @@
 //! Cursors: their declarations, OPEN, FETCH, MOVE, and loops over them.
 
-use super::ast::{BoundCursor, Direction, Given, Piece, Step};
-use super::{between, closing, into, listed, source, whole};
-use crate::Cursor;
-use sql_types::Result;
-use sqlparser::ast::DataType;
+use super::compiler::Compiler;
+use super::pieces::{between, closing, listed, token, whole};
+use super::program::{Command, Declared, Direction, Op, PieceId, Slot, Source, SqlKind};
+use super::wrong;
+use crate::FetchDirection;
+use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query;` behind a name; `None`: another declaration.
-pub(super) fn declared(c: &mut Cursor<'_>) -> Result<Option<BoundCursor>> {
-    let no_scroll = c.take(&["no", "scroll", "cursor"]);
-    if !no_scroll && !c.take(&["scroll", "cursor"]) && !c.take(&["cursor"]) {
-        return Ok(None);
-    }
-    let arg = |c: &mut Cursor<'_>| Ok((c.label()?, c.part(|p| p.parse_data_type())?));
-    let args: Vec<(String, DataType)> =
-        if c.peek() == Some(&Token::LParen) { c.items_in_parentheses(arg)? } else { vec![] };
-    if !c.take(&["is"]) {
-        c.expect(&["for"])?;
-    }
-    let query = whole(c, &[])?;
-    c.expect_token(&Token::SemiColon)?;
-    Ok(Some(BoundCursor { args, query, no_scroll }))
+/// A cursor that is declared with its query.
+#[derive(Clone)]
+pub(super) struct BoundCursor {
+    slot: Slot,
+    args: Vec<Slot>,
+    query: PieceId,
+    scroll: Option<bool>,
 }
 
-pub(super) fn open(c: &mut Cursor<'_>) -> Result<Step> {
-    c.expect(&["open"])?;
-    let cursor = c.label()?;
-    let no_scroll = c.take(&["no", "scroll"]);
-    if !no_scroll {
-        c.take(&["scroll"]);
-    }
-    let source = if c.take(&["for"]) { Some(source(c, &[])?) } else { None };
-    let args = if source.is_none() { given(c)? } else { vec![] };
-    Ok(Step::Open { cursor, no_scroll, source, args })
-}
-
-/// `( [name :=] value, … )`, if it stands here.
-fn given(c: &mut Cursor<'_>) -> Result<Vec<Given>> {
-    if !c.take_token(&Token::LParen) {
-        return Ok(vec![]);
-    }
-    let end = closing(c, c.at)?;
-    let one = |(from, to): (usize, usize)| {
-        let token = |at: usize| c.tokens.get(at).map(|t| &t.token);
-        Ok(match (token(from), token(from + 1)) {
-            (Some(Token::Word(name)), Some(Token::Assignment)) => {
-                (Some(name.value.clone()), between(c, from + 2, to)?)
+impl Compiler<'_> {
+    /// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query` behind a name, if it stands here.
+    pub(super) fn bound_cursor(&mut self, name: &str) -> Result<bool> {
+        let start = self.c.at;
+        let scroll = self.scroll();
+        if !self.c.take(&["cursor"]) {
+            self.c.at = start;
+            return Ok(false);
+        }
+        self.enter(Some(name.to_owned()));
+        let mut args = vec![];
+        if self.c.take_token(&Token::LParen) {
+            while args.is_empty() || self.c.take_token(&Token::Comma) {
+                let (name, ty) = (self.new_name()?, self.declared()?);
+                args.push(self.add(&name, ty));
             }
-            _ => (None, between(c, from, to)?),
-        })
-    };
-    let args = listed(c, c.at, end).into_iter().map(one).collect::<Result<_>>()?;
-    c.at = end + 1;
-    Ok(args)
-}
-
-/// `cursor [(value, …)] LOOP` in FOR; `None`: a query stands there.
-pub(super) fn looped(c: &mut Cursor<'_>) -> Result<Option<(String, Vec<Given>)>> {
-    let start = c.at;
-    let is_name = match c.word() {
-        Some(word) => {
-            !["select", "with", "values", "table", "execute", "insert", "update", "delete"].contains(&word)
+            self.c.expect_token(&Token::RParen)?;
         }
-        None => matches!(c.peek(), Some(Token::Word(_))),
-    };
-    if is_name {
-        let (name, args) = (c.label()?, given(c)?);
-        if c.word() == Some("loop") {
-            return Ok(Some((name, args)));
+        if !self.c.take(&["is"]) {
+            self.c.expect(&["for"])?;
         }
-        c.at = start;
+        let query = whole(&mut self.c, &[])?;
+        let query = self.statement(query)?;
+        self.leave();
+        let slot = self.add(name, Declared::Cursor);
+        self.emit(Op::Declare(slot));
+        self.cursors.push(BoundCursor { slot, args, query, scroll });
+        Ok(true)
     }
-    Ok(None)
-}
 
-/// FETCH and MOVE.
-pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<Step> {
-    let moves = c.take(&["move"]);
-    if !moves {
-        c.expect(&["fetch"])?;
+    fn scroll(&mut self) -> Option<bool> {
+        if self.c.take(&["no", "scroll"]) { Some(false) } else { self.c.take(&["scroll"]).then_some(true) }
     }
-    let direction = direction(c)?;
-    if !c.take(&["from"]) {
-        c.take(&["in"]);
-    }
-    let cursor = c.label()?;
-    let into = if moves {
-        None
-    } else {
-        c.expect(&["into"])?;
-        Some(into(c)?)
-    };
-    Ok(Step::Fetch { cursor, direction, into })
-}
 
-fn direction(c: &mut Cursor<'_>) -> Result<Direction> {
-    let one = || Piece::from("1");
-    let count = |c: &mut Cursor<'_>| whole(c, &["from", "in"]);
-    Ok(if c.take(&["next"]) {
-        Direction::Forward(Some(one()))
-    } else if c.take(&["prior"]) {
-        Direction::Backward(Some(one()))
-    } else if c.take(&["first"]) {
-        Direction::Absolute(one())
-    } else if c.take(&["last"]) {
-        Direction::Absolute("-1".into())
-    } else if c.take(&["absolute"]) {
-        Direction::Absolute(count(c)?)
-    } else if c.take(&["relative"]) {
-        Direction::Relative(count(c)?)
-    } else if c.take(&["all"]) || c.take(&["forward", "all"]) {
-        Direction::Forward(None)
-    } else if c.take(&["backward", "all"]) {
-        Direction::Backward(None)
-    } else if c.take(&["forward"]) {
-        Direction::Forward(Some(if matches!(c.word(), Some("from" | "in")) { one() } else { count(c)? }))
-    } else if c.take(&["backward"]) {
-        Direction::Backward(Some(if matches!(c.word(), Some("from" | "in")) { one() } else { count(c)? }))
-    } else {
-        Direction::Forward(Some(one()))
-    })
+    /// Reads the variable of a cursor.
+    pub(super) fn cursor(&mut self) -> Result<Slot> {
+        let (at, variable) = (self.c.offset(), self.variable()?);
+        if !variable.path.is_empty() {
+            let message = "cursor variable must be a simple variable";
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(at));
+        }
+        Ok(variable.slot)
+    }
+
+    fn bound(&self, slot: Slot) -> Option<BoundCursor> {
+        self.cursors.iter().find(|bound| bound.slot == slot).cloned()
+    }
+
+    pub(super) fn open(&mut self) -> Result<()> {
+        self.is_at("OPEN");
+        let cursor = self.cursor()?;
+        if let Some(bound) = self.bound(cursor) {
+            return self.open_bound(&bound);
+        }
+        let scroll = self.scroll();
+        self.c.expect(&["for"])?;
+        let source = self.source(&[])?;
+        self.emit(Op::Command(Command::Open { cursor, scroll, source }));
+        Ok(())
+    }
+
+    /// `cursor [(value, …)]` before the LOOP of FOR, if it stands here.
+    pub(super) fn over_cursor(&mut self) -> Result<bool> {
+        let (start, at) = (self.c.at, self.c.offset());
+        if let Ok(slot) = self.cursor() {
+            if let Some(bound) = self.bound(slot) {
+                self.is_at("FOR over cursor");
+                self.open_bound(&bound)?;
+                self.emit(Op::Command(Command::Through(slot)));
+                return Ok(true);
+            }
+            if self.c.word() == Some("loop") {
+                return Err(wrong("cursor FOR loop must use a bound cursor variable", at));
+            }
+        }
+        self.c.at = start;
+        Ok(false)
+    }
+
+    fn open_bound(&mut self, bound: &BoundCursor) -> Result<()> {
+        for (slot, value) in bound.args.iter().zip(self.cursor_values(bound)?) {
+            self.emit_with(value, Op::Declare(*slot));
+        }
+        let (cursor, scroll, source) = (bound.slot, bound.scroll, Source::Query(bound.query));
+        self.emit(Op::Command(Command::Open { cursor, scroll, source }));
+        Ok(())
+    }
+
+    /// `( [name :=] value, … )`: a value for each argument of the cursor.
+    fn cursor_values(&mut self, bound: &BoundCursor) -> Result<Vec<Option<PieceId>>> {
+        let (name, at) = (self.program.variables[bound.slot].name.clone(), self.c.offset());
+        match (self.c.take_token(&Token::LParen), bound.args.len()) {
+            (false, 0) => return Ok(vec![]),
+            (false, _) => return Err(wrong(format!("cursor \"{name}\" has arguments"), at)),
+            (true, 0) => return Err(wrong(format!("cursor \"{name}\" has no arguments"), at)),
+            (true, _) => {}
+        }
+        let end = closing(&self.c, self.c.at)?;
+        let mut values = vec![None; bound.args.len()];
+        for (mut place, (from, to)) in listed(&self.c, self.c.at, end).into_iter().enumerate() {
+            if place == values.len() {
+                self.c.at = from - 1;
+                return Err(wrong(format!("too many arguments for cursor \"{name}\""), self.c.offset()));
+            }
+            self.c.at = from;
+            let at = self.c.offset();
+            let called = |slot: &Slot| self.program.variables[*slot].name.as_str();
+            if let (Some(Token::Word(given)), Some(Token::Assignment)) =
+                (self.c.peek(), token(&self.c, from + 1))
+            {
+                let unknown = || format!("cursor \"{name}\" has no argument named \"{}\"", given.value);
+                let found = bound.args.iter().position(|slot| called(slot) == given.value);
+                place = found.ok_or_else(|| wrong(unknown(), at))?;
+                self.c.at += 2;
+            }
+            if values[place].is_some() {
+                let own = called(&bound.args[place]);
+                let message =
+                    format!("value for parameter \"{own}\" of cursor \"{name}\" specified more than once");
+                return Err(wrong(message, at));
+            }
+            let text = between(&self.c, self.c.at, to);
+            values[place] = Some(self.expression(text, SqlKind::Expression)?);
+        }
+        self.c.at = end;
+        if values.contains(&None) {
+            return Err(wrong(format!("not enough arguments for cursor \"{name}\""), self.c.offset()));
+        }
+        self.c.at += 1;
+        Ok(values)
+    }
+
+    /// FETCH, or MOVE, which began at `begin`.
+    pub(super) fn fetch(&mut self, moves: bool, begin: usize) -> Result<()> {
+        self.is_at(if moves { "MOVE" } else { "FETCH" });
+        let direction = self.direction()?;
+        if !self.c.take(&["from"]) {
+            self.c.take(&["in"]);
+        }
+        let cursor = self.cursor()?;
+        let mut targets = vec![];
+        if !moves {
+            self.c.expect(&["into"])?;
+            targets = self.targets()?;
+            let all = [FetchDirection::Forward(None), FetchDirection::Backward(None)].map(Direction::Fixed);
+            if matches!(direction, Direction::Forward | Direction::Backward) || all.contains(&direction) {
+                let message = "FETCH statement cannot return multiple rows";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(begin));
+            }
+        }
+        self.emit(Op::Command(Command::Fetch { cursor, direction, targets }));
+        Ok(())
+    }
+
+    fn direction(&mut self) -> Result<Direction> {
+        use FetchDirection::{Absolute, Backward, Forward};
+        const FIXED: [(&[&str], FetchDirection); 11] = [
+            (&["next"], Forward(Some(1))),
+            (&["prior"], Backward(Some(1))),
+            (&["first"], Absolute(1)),
+            (&["last"], Absolute(-1)),
+            (&["all"], Forward(None)),
+            (&["forward", "all"], Forward(None)),
+            (&["backward", "all"], Backward(None)),
+            (&["forward", "from"], Forward(Some(1))),
+            (&["forward", "in"], Forward(Some(1))),
+            (&["backward", "from"], Backward(Some(1))),
+            (&["backward", "in"], Backward(Some(1))),
+        ];
+        const COUNTED: [(&str, Direction); 4] = [
+            ("absolute", Direction::Absolute),
+            ("relative", Direction::Relative),
+            ("forward", Direction::Forward),
+            ("backward", Direction::Backward),
+        ];
+        let is_variable = match self.c.peek() {
+            Some(Token::Word(word)) => self.find(None, &word.value).is_some(),
+            token => matches!(token, Some(Token::Placeholder(_))),
+        };
+        if is_variable || matches!(self.c.word(), Some("from" | "in")) {
+            return Ok(Direction::Fixed(Forward(Some(1))));
+        }
+        if let Some((_, direction)) = FIXED.iter().find(|(words, _)| self.c.take(words)) {
+            return Ok(Direction::Fixed(*direction));
+        }
+        let counted = COUNTED.iter().find(|(word, _)| self.c.take(&[word])).map(|(_, direction)| *direction);
+        if counted.is_none() && matches!(self.c.peek(), Some(Token::Word(_))) {
+            // A cursor behind a label, or one that nobody knows.
+            return Ok(Direction::Fixed(Forward(Some(1))));
+        }
+        self.operand(&["from", "in"])?;
+        Ok(counted.unwrap_or(Direction::Forward))
+    }
 }

@@ -1,0 +1,330 @@
+//! The statements of a body: their plans and snapshots, and those that run at once.
+
+use super::Run;
+use crate::bind::{NamedParam, ParamTypes};
+use crate::exec::access::cursor::is_query;
+use crate::exec::access::{ExecContext, Progress, RowSink, lock};
+use crate::expr::routine::{Machine, Rows, Value, within_piece};
+use crate::parse::plpgsql::program::{Into, PieceId, Source, Target};
+use crate::parse::{self, Piece};
+use crate::plan::{PlanKind, Planned};
+use crate::quote::quote_identifier;
+use crate::settings::Track;
+use crate::shared::usage::micros_between;
+use crate::types::{Datum, now};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+/// A statement with its plan and the values of its parameters.
+pub(super) struct Ready {
+    pub(super) planned: Arc<Planned>,
+    pub(super) params: Vec<Datum>,
+    pub(super) text: Piece,
+    /// `None`: EXECUTE has brought it.
+    piece: Option<PieceId>,
+    /// When it was planned, if `pg_stat_statements.track = all` counts it.
+    began: Option<i64>,
+}
+
+/// Keeps the first rows, and counts all.
+#[derive(Default)]
+pub(super) struct FirstRows {
+    pub(super) most: usize,
+    pub(super) rows: Vec<Vec<Datum>>,
+    pub(super) count: u64,
+}
+
+impl RowSink for FirstRows {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.count += 1;
+        if self.rows.len() < self.most {
+            self.rows.push(row.to_vec());
+        }
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        false
+    }
+}
+
+impl Ready {
+    /// The first words of its tag.
+    pub(super) fn command(&self) -> String {
+        let words = self.text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
+        let mut words =
+            words.map(str::to_uppercase).filter(|word| !matches!(&**word, "TEMP" | "TEMPORARY" | "UNIQUE"));
+        match (&self.planned.plan.kind, words.next().unwrap_or_default()) {
+            (PlanKind::Modify(modify), _) => modify.tag(0).split(' ').next().unwrap_or_default().to_owned(),
+            (PlanKind::Ddl(_), first) if first == "SELECT" => "SELECT INTO".to_owned(),
+            (PlanKind::Ddl(_), first) if matches!(&*first, "CREATE" | "ALTER" | "DROP") => {
+                format!("{first} {}", words.next().unwrap_or_default())
+            }
+            (PlanKind::Parts(_), _) => "SELECT".to_owned(),
+            (_, first) => first,
+        }
+    }
+
+    pub(super) fn count(&self, rows: u64, cx: &ExecContext<'_>) {
+        if let Some(began) = self.began {
+            cx.info.count_inner(&self.text, micros_between(began, now()), rows);
+        }
+    }
+
+    fn rows(&self, first: FirstRows) -> Option<Rows> {
+        Some(Rows { shape: self.planned.shape.clone()?, rows: first.rows })
+    }
+}
+
+impl Run {
+    /// Plans a statement. Of several that EXECUTE brings all but the last run here.
+    pub(super) async fn ready(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let Source::Query(piece) = source else { return self.executed(cx).await };
+        self.of_piece(piece, cx)
+    }
+
+    fn of_piece(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let bound = self.body.with(cx, |machine, env| Ok(machine.frame.bound(env, piece)?.into_owned()))?;
+        let (body, bodies) = (&self.body, &cx.node.functions);
+        let (sql, function) = (&body.routine.program.pieces[piece], body.routine.signature.function);
+        let (text, planned) = match &sql.current_of {
+            None => (
+                sql.text.clone(),
+                bodies.of_piece(function, (&sql.text, &bound), &body.catalog, &body.session),
+            ),
+            Some((place, cursor)) => {
+                let name = self.cursor_name(*cursor)?;
+                let (before, behind) = (&sql.text[..place.start], &sql.text[place.end..]);
+                let text = Piece::from(format!("{before}{}{behind}", quote_identifier(&name)));
+                (
+                    text.clone(),
+                    bodies.of_text(function, (&text, bound.params.clone()), &body.catalog, &body.session),
+                )
+            }
+        };
+        let planned = planned.map_err(|error| self.within(error, Some(piece), &text))?;
+        let (params, began) = (body.machine.frame.arguments(&bound), began(cx));
+        Ok(Ready { planned, params, text, piece: Some(piece), began })
+    }
+
+    /// EXECUTE, whose text and values are the operands. It sees no variables, but the tables of a trigger.
+    async fn executed(&mut self, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let mut operands = std::mem::take(&mut self.body.machine.operands);
+        let given = operands.remove(0);
+        let Datum::Text(text) = self.body.with(cx, |_, env| env.value_as(given, Oid::TEXT))? else {
+            let message = "query string argument of EXECUTE is null";
+            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        };
+        let frame = &self.body.machine.frame;
+        let table = |(name, slot): &(String, usize)| {
+            (name.clone(), frame.values[*slot].clone(), frame.types[*slot].ty)
+        };
+        let all = operands
+            .into_iter()
+            .map(|(value, ty)| (String::new(), value, ty))
+            .chain(frame.tables.iter().map(table));
+        let (mut names, mut params) = (vec![], vec![]);
+        for (of, (name, value, ty)) in (0..).zip(all) {
+            names.push(NamedParam { name, field: None, of, ty: ty.oid });
+            params.push(value);
+        }
+        let (types, mut texts) = (ParamTypes::named(names), separate(&text));
+        let last = texts.pop().unwrap_or_else(|| text.as_str().into());
+        for text in texts {
+            let mut ready = self.of_text(text, types.clone(), params.clone(), cx)?;
+            self.run(&mut ready, None, cx).await?;
+        }
+        self.of_text(last, types, params, cx)
+    }
+
+    fn of_text(
+        &self,
+        text: Piece,
+        types: ParamTypes,
+        params: Vec<Datum>,
+        cx: &ExecContext<'_>,
+    ) -> Result<Ready> {
+        let (body, began) = (&self.body, began(cx));
+        let function = body.routine.signature.function;
+        let planned = cx.node.functions.of_text(function, (&text, types), &body.catalog, &body.session);
+        let planned = planned.map_err(|error| self.within(error, None, &text))?;
+        Ok(Ready { planned, params, text, piece: None, began })
+    }
+
+    /// An error with the statement that it came from.
+    fn within(&self, error: SqlError, piece: Option<PieceId>, text: &str) -> SqlError {
+        let program = &self.body.routine.program;
+        match piece {
+            _ if program.is_sql => error,
+            Some(piece) => within_piece(error, &program.pieces[piece]),
+            None => error.within_text("SQL statement", text),
+        }
+    }
+
+    /// As `within`, for a statement that has begun. An expression that only calls and computes is not shown.
+    pub(super) fn failed(&self, error: SqlError, ready: &Ready) -> SqlError {
+        let program = &self.body.routine.program;
+        let computes = program.code[self.body.machine.at].value.is_some() && ready.planned.only_computes;
+        let error = error.past_replanning();
+        if computes { error } else { self.within(error, ready.piece, &ready.text) }
+    }
+
+    /// Locks the tables of a statement. In a volatile function it gets a snapshot of its own; in others it has that of the
+    /// calling statement, and may change nothing.
+    pub(super) async fn begin(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<()> {
+        let (plan, is_volatile) = (&ready.planned.plan, self.body.routine.signature.is_volatile);
+        if !is_volatile && matches!(plan.kind, PlanKind::Modify(_) | PlanKind::Parts(_) | PlanKind::Ddl(_)) {
+            let message = format!("{} is not allowed in a non-volatile function", ready.command());
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        lock::lock_tables(cx, plan).await?;
+        if is_volatile || !cx.txn.has_statement() {
+            cx.txn.start_statement();
+        }
+        Ok(())
+    }
+
+    /// Runs a statement, and sets ROW_COUNT. With `most` it keeps so many rows, and a query stops behind them.
+    async fn run(
+        &mut self,
+        ready: &mut Ready,
+        most: Option<usize>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<FirstRows> {
+        if ready.planned.may_end_transaction(&self.body.catalog) {
+            self.read_loops_to_end(cx).await?;
+        }
+        let (session, params) = (self.body.session.clone(), std::mem::take(&mut ready.params));
+        let inner = &mut cx.with_info(&session);
+        self.begin(ready, inner).await.map_err(|error| self.failed(error, ready))?;
+        let plan = &ready.planned.plan;
+        let limit = most.filter(|_| is_query(plan)).map(|most| most as u64);
+        let mut first = FirstRows { most: most.map_or(0, |most| most.max(2)), ..FirstRows::default() };
+        let mut running = inner.runner.start(plan, params);
+        let progress = running.go_on(inner, limit, &mut first).await;
+        self.body.machine.row_count = match progress.map_err(|error| self.failed(error, ready))? {
+            // Tags of statements with rows end in their number.
+            Progress::Done(tag) => tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(first.count),
+            Progress::Suspended | Progress::Paused => first.count,
+        };
+        ready.count(self.body.machine.row_count, inner);
+        self.body.follow(inner)?;
+        Ok(first)
+    }
+
+    /// The value of an expression that takes a statement. ROW_COUNT does not tell of it.
+    pub(super) async fn value(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
+        let (mut ready, count) =
+            (Ready { began: None, ..self.of_piece(piece, cx)? }, self.body.machine.row_count);
+        let first = self.run(&mut ready, Some(2), cx).await?;
+        let rows = ready.rows(first).ok_or_else(|| SqlError::internal("an expression without a value"))?;
+        self.body.machine.row_count = count;
+        self.body.machine.take_value(&self.body.routine.program.pieces[piece], rows)
+    }
+
+    pub(super) async fn perform(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
+        let mut ready = self.of_piece(piece, cx)?;
+        self.run(&mut ready, None, cx).await?;
+        self.set_found();
+        Ok(())
+    }
+
+    pub(super) fn set_found(&mut self) {
+        let found = self.body.machine.row_count > 0;
+        self.body.machine.set_found(&self.body.routine, found);
+    }
+
+    /// A statement as it stands, or EXECUTE, which leaves FOUND alone.
+    pub(super) async fn statement(
+        &mut self,
+        source: Source,
+        into: Option<&Into>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let using = self.body.machine.operands.iter().skip(1).filter(|_| into.is_some());
+        let using: Vec<(String, Value)> =
+            (1..).zip(using).map(|(n, value)| (format!("${n}"), value.clone())).collect();
+        let mut ready = self.ready(source, cx).await?;
+        let most = into.map(|into| self.body.with(cx, |_, env| Ok(env.rows_wanted(into)))).transpose()?;
+        let first = self.run(&mut ready, most, cx).await?;
+        if ready.piece.is_some() && !matches!(ready.planned.plan.kind, PlanKind::Ddl(_)) {
+            self.set_found();
+        }
+        let wrong = |message: &str| SqlError::new(SqlState::SYNTAX_ERROR, message);
+        match (into, ready.rows(first), ready.piece) {
+            (Some(into), Some(rows), piece) => self.body.with(cx, |machine, env| {
+                let given = |machine: &Machine| match piece {
+                    Some(piece) => machine.variables_of(env, &env.routine.program.pieces[piece]),
+                    None => using.clone(),
+                };
+                machine.take_into(env, into, rows, &given)
+            }),
+            (Some(_), None, _) => Err(wrong("INTO used with a command that cannot return data")),
+            (None, Some(_), Some(_)) if is_query(&ready.planned.plan) => {
+                Err(wrong("query has no destination for result data")
+                    .with_hint("If you want to discard the results of a SELECT, use PERFORM instead."))
+            }
+            (None, Some(_), Some(_)) => Err(wrong("query has no destination for result data")),
+            (None, ..) => Ok(()),
+        }
+    }
+
+    /// The answer of a body in SQL.
+    pub(super) async fn last_statement(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Datum> {
+        let mut ready = self.of_piece(piece, cx)?;
+        let first = self.run(&mut ready, Some(1), cx).await?;
+        ready
+            .rows(first)
+            .map_or(Ok(Datum::Null), |rows| self.body.with(cx, |_, env| env.first_as_answer(rows)))
+    }
+
+    /// Runs a procedure; what it answers goes into the variables that were given for it.
+    pub(super) async fn call(
+        &mut self,
+        piece: PieceId,
+        args: &[Option<Target>],
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let mut ready = self.of_piece(piece, cx)?;
+        let (plan, mut targets) = (ready.planned.plan.clone(), vec![]);
+        if let PlanKind::Procedure(procedure) = &plan.kind {
+            for (at, column) in procedure.answers.iter().zip(plan.columns.iter().flatten()) {
+                targets.push(self.written(at.and_then(|at| args.get(at)?.as_ref()), &column.name)?);
+            }
+        }
+        let first = self.run(&mut ready, Some(1), cx).await?;
+        let Some(rows) = ready.rows(first) else { return Ok(()) };
+        self.body.with(cx, |machine, env| machine.put_answers(env, &targets, rows))
+    }
+
+    /// The variable that was given for an OUT argument.
+    fn written<'t>(&self, target: Option<&'t Target>, argument: &str) -> Result<&'t Target> {
+        let Some(target) = target else {
+            let message = format!(
+                "procedure parameter \"{argument}\" is an output parameter but corresponding argument is not writable"
+            );
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        };
+        self.check_changeable(target.slot).map(|()| target)
+    }
+
+    pub(super) fn check_changeable(&self, slot: usize) -> Result<()> {
+        let variable = &self.body.routine.program.variables[slot];
+        if variable.constant {
+            let message = format!("variable \"{}\" is declared CONSTANT", variable.name);
+            return Err(SqlError::new(SqlState::ERROR_IN_ASSIGNMENT, message));
+        }
+        Ok(())
+    }
+}
+
+fn began(cx: &ExecContext<'_>) -> Option<i64> {
+    (cx.info.tracking.statements == Track::All).then(now)
+}
+
+/// The statements of a text, if it has several.
+fn separate(text: &str) -> Vec<Piece> {
+    let statements = if text.contains(';') { parse::parse(text).unwrap_or_default() } else { vec![] };
+    let several = statements.iter().filter(|_| statements.len() > 1);
+    several.map(|statement| Piece::from(&statement.text[statement.range.clone()])).collect()
+}

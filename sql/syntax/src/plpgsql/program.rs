@@ -1,0 +1,333 @@
+//! A body as a flat list of instructions over numbered variables. SQL inside of it stays text, with the variables that it
+//! names: it is bound when it first runs.
+//!
+//! An instruction computes one expression at most, so that whoever runs it can stop before any of them and go on later.
+//! Several values go over a stack of operands. Loops with a state and blocks with handlers are regions, on another stack.
+
+use crate::words::Ending;
+use sql_types::{Oid, SqlError, SqlState};
+use sqlparser::ast::{DataType, ObjectName};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A piece of SQL.
+pub type Piece = Arc<str>;
+
+/// A place in `Program::variables`.
+pub type Slot = usize;
+
+/// A place in `Program::pieces`.
+pub type PieceId = usize;
+
+/// A place in `Program::code`.
+pub type Address = usize;
+
+/// What a body is read with.
+#[derive(Debug)]
+pub struct Header<'a> {
+    /// The function's name, which is the label of what it is given.
+    pub name: &'a str,
+    /// The first variables; one without a name has only its number.
+    pub given: Vec<&'a str>,
+    /// How many of them `$n` finds.
+    pub numbered: usize,
+    pub gives: Gives,
+}
+
+/// What RETURN has to bring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gives {
+    Value,
+    Trigger,
+    Set,
+    /// The values of its OUT arguments.
+    Outs,
+    SetOfOuts,
+    Void,
+    /// A procedure without OUT arguments.
+    Procedure,
+}
+
+#[derive(Debug, Default)]
+pub struct Program {
+    pub code: Vec<Instruction>,
+    pub pieces: Vec<Sql>,
+    pub variables: Vec<Variable>,
+    /// As in `Header`.
+    pub numbered: usize,
+    pub found: Slot,
+    /// It is of a function in SQL.
+    pub is_sql: bool,
+    /// `#variable_conflict`.
+    pub conflict: Option<String>,
+    /// `#print_strict_params`.
+    pub prints_params: Option<bool>,
+    /// Variables that hide another one.
+    pub shadowing: Vec<String>,
+}
+
+#[derive(Debug)]
+pub struct Variable {
+    pub name: String,
+    pub ty: Declared,
+    pub constant: bool,
+    pub not_null: bool,
+}
+
+#[derive(Debug)]
+pub enum Declared {
+    Builtin(Oid),
+    Type(DataType),
+    /// `variable%TYPE`, `record.field%TYPE`.
+    Like(Slot, Option<String>),
+    /// `table.column%TYPE`.
+    LikeColumn(ObjectName),
+    /// `table%ROWTYPE`.
+    RowOf(ObjectName),
+    /// A cursor that is declared with its query. Its name is that of the variable, unless it gets another one.
+    Cursor,
+    /// Whoever gives it its value tells.
+    Given,
+}
+
+/// A statement, or an expression as the query that computes it.
+#[derive(Debug)]
+pub struct Sql {
+    pub text: Piece,
+    pub kind: SqlKind,
+    /// The variables that its words may mean; see `qualified` for those behind a label.
+    pub names: Vec<(String, Slot)>,
+    /// Each `n` of `$n`.
+    pub numbers: Vec<usize>,
+    /// WHERE CURRENT OF a variable: where its name stands.
+    pub current_of: Option<(Range<usize>, Slot)>,
+}
+
+#[derive(Debug)]
+pub enum SqlKind {
+    Statement,
+    Expression,
+    /// With the target as it is written.
+    Assignment(String),
+}
+
+/// What stands before an expression in its query.
+pub const SELECT: &str = "SELECT ";
+
+/// What `label.variable` is called among the names of a piece.
+pub fn qualified(label: &str, variable: &str) -> String {
+    format!("{label}\0{variable}")
+}
+
+#[derive(Debug)]
+pub struct Instruction {
+    pub place: Place,
+    /// The expression whose value `op` works on.
+    pub value: Option<PieceId>,
+    pub op: Op,
+}
+
+/// Where an instruction is from, as the context of errors tells it.
+#[derive(Clone, Copy, Debug)]
+pub enum Place {
+    /// A line, and the kind of the statement that begins on it.
+    Step(u32, &'static str),
+    Declaration(u32),
+    /// The number of a statement in a body in SQL.
+    Statement(u32),
+    Function,
+}
+
+#[derive(Debug)]
+pub enum Op {
+    /// The variable begins anew, with the value if there is one.
+    Declare(Slot),
+    /// The subscripts of the target are operands.
+    Assign(Target),
+    /// The value becomes an operand.
+    Push,
+    /// The variable takes the value with its type: what a CASE compares.
+    Subject(Slot),
+    /// Jumps unless the value is true.
+    Unless(Address),
+    /// Jumps if there is no value or it is true, out of all regions but the first `depth`.
+    Leave {
+        depth: usize,
+        to: Address,
+    },
+    /// Back to the head of a loop.
+    Again(Address),
+    /// A region that counts. Operands: from, to, and perhaps by.
+    Count {
+        reverse: bool,
+    },
+    /// A region over the elements of the value, or over its slices of so many dimensions.
+    Elements {
+        slice: usize,
+        first: Target,
+    },
+    /// The next turn of the innermost region, if it has one.
+    Turn {
+        targets: Vec<Target>,
+        end: Address,
+    },
+    /// A region whose errors go to handlers. SQLSTATE is in `state`, SQLERRM in the slot behind it.
+    Try {
+        handlers: Vec<(Vec<Condition>, Address)>,
+        state: Slot,
+    },
+    Return,
+    /// RETURN NEXT.
+    Next,
+    /// Operands: the arguments, then the values of the options.
+    Raise(Raise),
+    /// Jumps if `plpgsql.check_asserts` is off.
+    Asserting(Address),
+    Fail(Failure),
+    Diagnostic(Target, Diagnostic),
+    Command(Command),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Failure {
+    /// The value is the message.
+    Assertion,
+    NoCase,
+    /// With what the message calls the body.
+    NoReturn(&'static str),
+}
+
+/// What takes more than computing.
+#[derive(Debug)]
+pub enum Command {
+    Run {
+        source: Source,
+        into: Option<Into>,
+    },
+    /// PERFORM, and the statements of a body in SQL: nobody wants their rows.
+    Perform(PieceId),
+    /// The last statement of a body in SQL: its first row is the answer.
+    Answer(PieceId),
+    /// RETURN QUERY: all its rows are answers.
+    Answers(Source),
+    /// CALL, with the variable that each of its values is, where it is one.
+    Call {
+        piece: PieceId,
+        args: Vec<Option<Target>>,
+    },
+    /// A region over the rows of a statement.
+    Rows(Source),
+    /// A region over the rows of an open cursor, which is closed with it.
+    Through(Slot),
+    Open {
+        cursor: Slot,
+        scroll: Option<bool>,
+        source: Source,
+    },
+    /// FETCH, and MOVE without targets.
+    Fetch {
+        cursor: Slot,
+        direction: Direction,
+        targets: Vec<Target>,
+    },
+    Close(Slot),
+    /// COMMIT and ROLLBACK.
+    End(Ending),
+    /// PG_CONTEXT, and with `stacked` PG_EXCEPTION_CONTEXT: they tell of the callers too.
+    Context {
+        target: Target,
+        stacked: bool,
+    },
+}
+
+/// Where rows come from.
+#[derive(Clone, Copy, Debug)]
+pub enum Source {
+    Query(PieceId),
+    /// Operands: the text, and the values of its `$n`.
+    Execute,
+}
+
+/// Where FETCH and MOVE go. The count of those that have one is an operand.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    Fixed(crate::FetchDirection),
+    Forward,
+    Backward,
+    Absolute,
+    Relative,
+}
+
+/// A variable, or a part of its value.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub slot: Slot,
+    pub path: Vec<Part>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Part {
+    Field(String),
+    /// A letter for each: `i` an index, `s` a slice with both bounds, `l` and `u` with one, `:` with none.
+    Subscripts(String),
+}
+
+#[derive(Debug)]
+pub struct Into {
+    /// No row is an error.
+    pub strict: bool,
+    /// A second row is one: under STRICT, and for what a modification returns.
+    pub single: bool,
+    pub targets: Vec<Target>,
+}
+
+#[derive(Debug, Default)]
+pub struct Raise {
+    /// `None`: EXCEPTION.
+    pub severity: Option<&'static str>,
+    /// With the condition as it is written.
+    pub state: Option<(SqlState, String)>,
+    /// The texts before, between and behind the arguments; none without a message.
+    pub format: Vec<String>,
+    /// `message`, `detail`, `errcode`, …
+    pub options: Vec<String>,
+}
+
+/// What GET DIAGNOSTICS tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Diagnostic {
+    RowCount,
+    State,
+    Message,
+    Detail,
+    Hint,
+    Schema,
+    Table,
+    Column,
+    DataType,
+    Constraint,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    Others,
+    State(SqlState),
+}
+
+impl Condition {
+    /// Whether `EXCEPTION WHEN` takes the error. OTHERS leaves a cancelled statement and a failed ASSERT alone.
+    pub fn takes(self, error: &SqlError) -> bool {
+        match self {
+            Condition::Others => !matches!(error.code(), SqlState::QUERY_CANCELED | SqlState::ASSERT_FAILURE),
+            // A code that ends in 000 stands for its class.
+            Condition::State(state) if state.code().ends_with("000") => state.class() == error.code().class(),
+            Condition::State(state) => state == error.code(),
+        }
+    }
+}
+
+impl Target {
+    pub fn of(slot: Slot) -> Target {
+        Target { slot, path: vec![] }
+    }
+}
