@@ -7,7 +7,7 @@
 //! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
 //! - `mention`: the places of literals and type names in definitions.
 //! - `support`: the functions that the user's aggregates and range types are made of.
-//! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types; `collation` and
+//! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
 //! - `select`, `with`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
@@ -19,6 +19,7 @@
 
 mod aggregate;
 mod allowed;
+mod ancestor;
 mod assign;
 pub(crate) mod body;
 mod call;

@@ -8,6 +8,7 @@
 //! - `objects`, `identify`: objects by their OIDs. `properties`: what indexes can do. `standard`: those of
 //!   `information_schema`.
 //! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
+//! - `partition`: what bounds say about values.
 //! - `sets`: those that return rows. `usage`: counters of statements and tables.
 
 mod acl;
@@ -18,6 +19,7 @@ mod identify;
 mod lock;
 mod lookup;
 mod objects;
+mod partition;
 mod privileges;
 mod properties;
 mod saga;

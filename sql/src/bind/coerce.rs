@@ -137,7 +137,7 @@ impl Binder<'_> {
             }
             Oid::RECORD_ARRAY => self.element_of(from).is_some_and(|e| self.catalog.is_row_type(e)),
             _ if from == Oid::RECORD && (self.catalog.is_row_type(to) || is_catalog_row(to)) => true,
-            _ => self.pathway(from, to, context).is_some(),
+            _ => self.pathway(from, to, context).is_some() || self.descends(from, to),
         }
     }
 
@@ -164,6 +164,7 @@ impl Binder<'_> {
             Some(CastKind::Relabel) if from == to => CastKind::Relabel,
             Some(kind) => kind,
             None if expr.ty.oid == Oid::UNKNOWN => CastKind::InOut,
+            None if self.descends(from, to) => return self.as_ancestor(expr, to, explicit),
             None => return Err(self.cannot_cast(expr.ty.oid, to, expr.at)),
         };
         self.note_cast(expr.ty.oid, to);

@@ -2,10 +2,11 @@
 //! column, `rename` new names.
 
 use super::dependency::{self, Object};
+use super::hint::{reset_options, set_options};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
     change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, owner,
-    partition, rename, role, sequence, table, trigger, typed, view,
+    partition, rename, retype, role, sequence, table, trigger, typed, view,
 };
 use crate::catalog::{Descriptor, Persistence, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
@@ -37,13 +38,20 @@ pub(super) async fn relation(
     let owner = drop::owner_of(&found, cx.txn.catalog().snapshot());
     change::require_owner(cx, dependency::kind_word(&found), found.name(), owner)?;
     let mut ordered: Vec<&AlterAction> = actions.iter().collect();
-    ordered.sort_by_key(|action| pass(action));
+    // A column that a USING reads goes only after that.
+    let table = cx.txn.catalog().snapshot().table(found.oid());
+    let is_read =
+        |action: &AlterAction| table.is_some_and(|table| retype::needs_dropped(cx, table, actions, action));
+    ordered
+        .sort_by_cached_key(|action| if is_read(action) { (RETYPING, true) } else { (pass(action), false) });
     if actions.len() > 1 {
         // They happen together: none of them can leave work for later.
         cx.txn.steps = Steps::One;
     }
-    for action in ordered {
-        let oid = found.oid();
+    let is_retyping = |action: &AlterAction| pass(action) == RETYPING;
+    let groups: Vec<&[&AlterAction]> = ordered.chunk_by(|a, b| is_retyping(a) && is_retyping(b)).collect();
+    for together in groups {
+        let (oid, action) = (found.oid(), together[0]);
         if let Some(table) = cx.txn.catalog().snapshot().table(oid).cloned() {
             typed::refuse_change(&table, action)?;
             change::refuse_waiting(cx, &table, "ALTER TABLE")?;
@@ -56,11 +64,18 @@ pub(super) async fn relation(
                 }
                 _ => change::exclude_users(cx, &table).await?,
             }
+            if is_retyping(action) {
+                retype::alter(cx, &table, together, only).await?;
+                continue;
+            }
         }
         apply(oid, action, only, cx).await?;
     }
     Ok(())
 }
+
+/// The `pass` of ALTER COLUMN TYPE.
+const RETYPING: u8 = 1;
 
 /// PostgreSQL's order of the actions of one statement: what goes makes room for what comes, and columns
 /// are there before the constraints over them.
@@ -72,7 +87,7 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
         | AlterAction::NotNull { on: false, .. }
         | AlterAction::DropIdentity { .. }
         | AlterAction::DropExpression { .. } => 0,
-        AlterAction::SetType { .. } => 1,
+        AlterAction::SetType { .. } => RETYPING,
         AlterAction::AddColumn { .. } => 2,
         AlterAction::Default { .. } | AlterAction::NotNull { .. } => 3,
         AlterAction::AddConstraint { .. } => 5,
@@ -231,15 +246,6 @@ fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> R
         _ if table.partitioned.is_some() => Ok(table.persistence),
         _ => Ok(wanted),
     }
-}
-
-fn set_options(kept: &mut Vec<(String, String)>, new: &[(String, String)]) {
-    kept.retain(|(name, _)| !new.iter().any(|(set, _)| set == name));
-    kept.extend(new.iter().cloned());
-}
-
-fn reset_options(kept: &mut Vec<(String, String)>, names: &[String]) {
-    kept.retain(|(name, _)| !names.contains(name));
 }
 
 /// Actions of relations that are no tables.

@@ -12,6 +12,7 @@ use crate::bind::{Kept, bind_condition};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::expr::compile;
+use crate::ir::expand::expand_own_row;
 use crate::pgcatalog::expression::columns_read;
 use crate::table::check_violated;
 use crate::types::TypeRef;
@@ -166,7 +167,8 @@ pub(super) async fn check_rows(
     table: &TableDescriptor,
     check: &CheckConstraint,
 ) -> Result<()> {
-    let expr = bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
+    let mut expr = bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
+    expand_own_row(&mut expr, table, cx.txn.catalog().snapshot())?;
     let width = table.columns.len();
     let compiled = compile(&expr, &|c| {
         usize::try_from(c.column).ok().and_then(|n| n.checked_sub(1)).filter(|slot| *slot < width)

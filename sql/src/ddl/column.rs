@@ -87,10 +87,7 @@ pub(super) async fn alter(
     refuse_system(&table, name, "alter")?;
     let at = position(&table, name)?;
     match action {
-        AlterAction::SetType { ty, collation, using, .. } => {
-            let using = using.as_ref().map(ToString::to_string);
-            return retype::alter(cx, &table, name, (ty, collation.as_ref()), using, only).await;
-        }
+        AlterAction::SetType { .. } => return retype::alter(cx, &table, &[action], only).await,
         AlterAction::AddIdentity { always, options, .. } => {
             return identity::add(cx, table, at, *always, options).await;
         }
@@ -102,7 +99,14 @@ pub(super) async fn alter(
         }
         _ => refuse_apart(cx, &table, name, action, only)?,
     }
-    let only = only || matches!(action, AlterAction::Hint { hint: ColumnHint::Compression(_), .. });
+    let only = only
+        || matches!(
+            action,
+            AlterAction::Hint {
+                hint: ColumnHint::Compression(_) | ColumnHint::Options(_) | ColumnHint::Reset(_),
+                ..
+            }
+        );
     for member in family::members(cx, table.oid, only) {
         let mut member = family::take(cx, member).await?;
         change_one(cx, &mut member, name, action).await?;

@@ -1,7 +1,7 @@
 //! COMMENT ON.
 
 use super::names::{display, find, fold, no_relation, parts};
-use super::{cast, change, collation, composite, dependency, drop, role, routine, types};
+use super::{cast, change, collation, composite, dependency, drop, role, routine, statistics, types};
 use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::{CommentOn, ObjectKind};
@@ -44,6 +44,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         }
         CommentOn::Constraint { name, on, domain } => constraint(name, on, *domain, text, cx)?,
         CommentOn::Cast { source, target } => return cast::comment(source, target, text, cx).await,
+        CommentOn::Statistics(name) => return statistics::comment(name, text, cx).await,
         CommentOn::Routine { kind, name } => {
             let mut function = routine::existing(*kind, name, cx)?;
             function.comment = text;

@@ -14,7 +14,7 @@ use crate::{Result, SqlError, SqlState};
 /// PostgreSQL's greatest statistics target.
 const MOST_STATISTICS: i64 = 10_000;
 
-/// ALTER COLUMN … SET STATISTICS, STORAGE or COMPRESSION.
+/// ALTER COLUMN … SET STATISTICS, STORAGE, COMPRESSION or options.
 pub(super) fn set(
     cx: &mut ExecContext<'_>,
     table: &mut TableDescriptor,
@@ -28,6 +28,11 @@ pub(super) fn set(
     let mut hints = column.hints;
     match hint {
         ColumnHint::Statistics(target) => hints.statistics_target = statistics_target(cx, *target)?,
+        ColumnHint::Options(options) => {
+            options.iter().try_for_each(|(name, value)| check_column_option(name, value))?;
+            set_options(&mut table.columns[at].options, options);
+        }
+        ColumnHint::Reset(names) => reset_options(&mut table.columns[at].options, names),
         ColumnHint::Storage(wanted) => {
             let storage =
                 letter(wanted, &[("plain", 'p'), ("external", 'e'), ("extended", 'x'), ("main", 'm')]);
@@ -52,6 +57,28 @@ pub(super) fn set(
     }
     table.columns[at].hints = hints;
     Ok(())
+}
+
+/// A count of distinct values; a negative one is their share of the rows.
+fn check_column_option(name: &str, value: &str) -> Result<()> {
+    if !matches!(name, "n_distinct" | "n_distinct_inherited") {
+        return Err(invalid(format!("unrecognized parameter \"{name}\"")));
+    }
+    match value.parse::<f64>() {
+        Ok(count) if (-1.0..=f64::MAX).contains(&count) => Ok(()),
+        Ok(_) => Err(invalid(format!("value {value} out of bounds for option \"{name}\""))
+            .with_detail(format!("Valid values are between \"-1.000000\" and \"{:.6}\".", f64::MAX))),
+        Err(_) => Err(invalid(format!("invalid value for floating point option \"{name}\": {value}"))),
+    }
+}
+
+pub(super) fn set_options(kept: &mut Vec<(String, String)>, new: &[(String, String)]) {
+    kept.retain(|(name, _)| !new.iter().any(|(set, _)| set == name));
+    kept.extend(new.iter().cloned());
+}
+
+pub(super) fn reset_options(kept: &mut Vec<(String, String)>, names: &[String]) {
+    kept.retain(|(name, _)| !names.contains(name));
 }
 
 fn statistics_target(cx: &mut ExecContext<'_>, target: i64) -> Result<Option<i16>> {

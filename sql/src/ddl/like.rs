@@ -6,6 +6,7 @@ use super::names::{find, made_up, no_relation, system_catalog};
 use super::stored::for_heirs;
 use super::unique_key::primary_key;
 use super::{change, statistics};
+use crate::bind::Names;
 use crate::catalog::{
     Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
     SequenceDescriptor,
@@ -13,6 +14,7 @@ use crate::catalog::{
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::parse::definition::LikePart;
+use crate::pgcatalog::type_storage;
 use crate::privilege::Object;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -80,6 +82,8 @@ async fn add_column(
     cx: &mut ExecContext<'_>,
 ) -> Result<i16> {
     let has = |part| parts.contains(&part);
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let storage = column.hints.storage.unwrap_or_else(|| type_storage(&names, column.ty.oid));
     let new = Column {
         not_null: column.not_null,
         default: column.default.filter(|_| has(LikePart::Defaults)),
@@ -88,7 +92,7 @@ async fn add_column(
         identity: column.identity.filter(|_| has(LikePart::Identity)),
         hints: ColumnHints {
             statistics_target: None,
-            storage: column.hints.storage.filter(|_| has(LikePart::Storage)),
+            storage: has(LikePart::Storage).then_some(storage),
             compression: column.hints.compression.filter(|_| has(LikePart::Compression)),
         },
         ..Column::new(0, column.name, column.ty)
@@ -132,7 +136,16 @@ pub(super) async fn finish(source: &Source, table: Oid, cx: &mut ExecContext<'_>
         };
         let name = made_up(cx.txn.catalog().snapshot(), here.schema, &here.name, &names, "stat", taken);
         let (oid, schema, owner) = (cx.node.next_oid().await?, here.schema, cx.info.role);
-        here.statistics.push(ExtendedStatistics { oid, name, schema, owner, columns, ..counted.clone() });
+        let comment = counted.comment.clone().filter(|_| has(LikePart::Comments));
+        here.statistics.push(ExtendedStatistics {
+            oid,
+            name,
+            schema,
+            owner,
+            columns,
+            comment,
+            ..counted.clone()
+        });
     }
     change::replace(cx, Descriptor::Table(here)).await?;
     if has(LikePart::Indexes) { make_indexes(source, table, cx).await } else { Ok(()) }

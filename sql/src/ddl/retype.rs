@@ -2,8 +2,9 @@
 //! readers and writers (`table::successor`, `jobs`). Otherwise, and in a family, the rows are written anew at once.
 
 use super::binding::{self, bind_default, bind_text, usable_type};
-use super::column::{position, sequence_of};
+use super::column::{position, refuse_system, sequence_of};
 use super::family::{self, Gift, refused};
+use super::names::fold;
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
 use super::{
@@ -14,7 +15,8 @@ use crate::catalog::{Descriptor, SuccessorDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
-use crate::parse::definition::SequenceOption;
+use crate::ir::expand::expand_own_row;
+use crate::parse::definition::{AlterAction, SequenceOption};
 use crate::plan::ColumnSource;
 use crate::shared::{JobKind, JobRecord};
 use crate::table::Successor;
@@ -22,42 +24,74 @@ use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
 
-/// In a table and all below it: by the assignment cast, or by USING over the row as it is.
+/// Another type for one column: by the assignment cast, or by USING.
+struct Change<'a> {
+    name: String,
+    ty: &'a DataType,
+    collation: Option<&'a ObjectName>,
+    using: Option<String>,
+}
+
+/// The changes of types among the actions of one statement, in a table and all below it. They happen together: each USING
+/// sees the row as it was, and the rows are written once.
 pub(super) async fn alter(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
-    name: &str,
-    to: (&DataType, Option<&ObjectName>),
-    mut using: Option<String>,
+    actions: &[&AlterAction],
     only: bool,
 ) -> Result<()> {
     let members = family::members(cx, table.oid, false);
-    refuse_column(cx, table, name, &members, only)?;
-    if using.is_some() && table.columns[position(table, name)?].generated.is_some() {
-        let message = "cannot specify USING when altering type of generated column";
-        return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
-            .with_detail(format!("Column \"{name}\" is a generated column.")));
+    let mut changes: Vec<Change<'_>> = vec![];
+    for action in actions {
+        let AlterAction::SetType { column, ty, collation, using } = action else { continue };
+        let (name, mut using) = (fold(column), using.as_ref().map(ToString::to_string));
+        refuse_system(table, &name, "alter")?;
+        if table.columns[position(table, &name)?].generated.is_some() && using.is_some() {
+            let message = "cannot specify USING when altering type of generated column";
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
+                .with_detail(format!("Column \"{name}\" is a generated column.")));
+        }
+        refuse_column(cx, table, &name, &members, only)?;
+        if changes.iter().any(|known| known.name == name) {
+            let message = format!("cannot alter type of column \"{name}\" twice");
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        if members.len() > 1 {
+            using = using.map(|text| stored::for_heirs(cx, table, &text)).transpose()?;
+        }
+        changes.push(Change { name, ty, collation: collation.as_ref(), using });
     }
     if members.len() > 1 {
         // No moment may see two types in one family.
         cx.txn.steps = Steps::One;
-        using = using.map(|text| stored::for_heirs(cx, table, &text)).transpose()?;
         for member in &members {
             family::take(cx, *member).await?;
         }
     }
     let mut rewritten = vec![];
     for member in members {
-        let table = index::current(cx, member)?;
-        let at = position(&table, name)?;
-        if alter_one(cx, table, at, to, using.as_deref()).await? {
-            rewritten.push((member, at));
-        }
+        rewritten.push((member, alter_one(cx, member, &changes).await?));
     }
-    for (member, at) in rewritten {
-        look_again(cx, member, at).await?;
+    for (member, columns) in rewritten.into_iter().filter(|(_, columns)| !columns.is_empty()) {
+        look_again(cx, member, &columns).await?;
     }
     Ok(())
+}
+
+/// Whether an action drops a column that the USING of another one reads.
+pub(super) fn needs_dropped(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    all: &[AlterAction],
+    action: &AlterAction,
+) -> bool {
+    let AlterAction::DropColumn { name, .. } = action else { return false };
+    let Some(column) = table.column_named(&fold(name)) else { return false };
+    all.iter().any(|other| {
+        let AlterAction::SetType { using: Some(using), .. } = other else { return false };
+        let text = stored::kept_text(cx, using.to_string(), Some(table));
+        stored::StoredText::new(&text).reads(cx.txn.catalog().snapshot(), table, column.number)
+    })
 }
 
 /// 42P16 for a column that has to keep its type for the sake of its family.
@@ -85,78 +119,109 @@ fn refuse_column(
     members.iter().try_for_each(|member| partition::refuse_key_column(cx, *member, name, "alter"))
 }
 
-/// In one table; whether its rows have been written anew.
-async fn alter_one(
-    cx: &mut ExecContext<'_>,
-    mut table: TableDescriptor,
+/// The new values of a column.
+struct Conversion {
     at: usize,
-    (data_type, collation): (&DataType, Option<&ObjectName>),
-    using: Option<&str>,
-) -> Result<bool> {
-    let to = binding::collated(cx, usable_type(cx, data_type)?, collation)?;
-    let own_row = crate::oid::derived::row_type(table.oid);
-    composite::refuse_member(cx.txn.catalog().snapshot(), &table.columns[at].name, to, own_row)?;
-    composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
-    refuse_users(cx, &table, at)?;
-    exclusion::refuse_type(cx, &table, at as i16 + 1)?;
-    let (name, from) = (table.columns[at].name.clone(), table.columns[at].ty);
-    let text = match using {
-        Some(using) => stored::kept_text(cx, using.to_owned(), Some(&table)),
-        None => format!("\"{}\"", name.replace('"', "\"\"")),
-    };
-    let value = match bind_text(cx, &text, Some(&table), to) {
-        Ok(expr) => Ok(expr),
-        Err(error) => match row_value::statement(cx, using.unwrap_or(&text), &table, to, &error) {
-            Some(statement) if using.is_some() => Err(statement),
-            _ => return Err(cannot_cast(cx, error, &name, to, data_type, using.is_some())),
-        },
-    };
-    check_default(cx, &table, at, to)?;
-    let old = rewrite::codec(cx, table.oid)?;
-    table.columns[at].ty = to;
-    table.columns[at].hints.storage = None;
-    if using.is_none() && holds_all(from, to) {
-        change::exclude_users(cx, &old.table).await?;
-        return change::replace(cx, Descriptor::Table(table)).await.map(|()| false);
+    /// Their expression as it can be kept.
+    text: String,
+    /// `Err`: a statement computes them.
+    value: std::result::Result<Expr, RowValue>,
+    /// Whether each stays the same number.
+    is_wider: bool,
+}
+
+/// In one table; the positions of the columns whose values have been written anew.
+async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -> Result<Vec<usize>> {
+    let old = rewrite::codec(cx, oid)?;
+    let mut table = index::current(cx, oid)?;
+    let mut conversions = vec![];
+    for change in changes {
+        conversions.extend(convert(cx, &old.table, &mut table, change)?);
     }
-    table.columns[at].missing = None;
+    if conversions.is_empty() {
+        change::exclude_users(cx, &old.table).await?;
+        return change::replace(cx, Descriptor::Table(table)).await.map(|()| vec![]);
+    }
     table.layouts.clear();
     set_layout(&mut table);
-    let is_wider = using.is_none() && widens(from, to);
-    if let Ok(expr) = &value
-        && may_succeed(cx, &old.table, at, expr, is_wider)
+    if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
+        && may_succeed(cx, &old.table, *at, expr, *is_wider)
         && online::is_busy(cx, &old.table).await?
     {
-        let (column, merges) = (at as i16 + 1, !is_wider);
-        let successor = SuccessorDescriptor { oid: Oid::NONE, table, column, value: text, merges };
+        let (column, value, merges) = (*at as i16 + 1, text.clone(), !is_wider);
+        let successor = SuccessorDescriptor { oid: Oid::NONE, table, column, value, merges };
         // An expression that needs the session's search path means nothing to the writers of others: it is done at once.
         if Successor::new(&successor, &old.table, cx.txn.catalog().snapshot()).is_ok() {
-            return begin(cx, successor).await.map(|()| false);
+            return begin(cx, successor).await.map(|()| vec![]);
         }
         table = successor.table;
     }
     change::exclude_users(cx, &old.table).await?;
-    let width = table.columns.len();
-    let value = match value {
-        Ok(expr) => {
-            let source =
-                compile(&expr, &|c| usize::try_from(c.column - 1).ok().filter(|slot| *slot < width))?;
-            RowValue::from(ColumnSource::Expr(source))
-        }
-        Err(statement) => statement,
-    };
-    rewrite::rewrite_rows(cx, &old, table, &[(at, value)]).await.map(|()| true)
+    let mut values = vec![];
+    for Conversion { at, value, .. } in conversions {
+        let value = match value {
+            Ok(mut expr) => {
+                expand_own_row(&mut expr, &old.table, cx.txn.catalog().snapshot())?;
+                let slot =
+                    |number: i16| usize::try_from(number - 1).ok().filter(|slot| *slot < table.columns.len());
+                RowValue::from(ColumnSource::Expr(compile(&expr, &|c| slot(c.column))?))
+            }
+            Err(statement) => statement,
+        };
+        values.push((at, value));
+    }
+    rewrite::rewrite_rows(cx, &old, table, &values).await?;
+    Ok(values.into_iter().map(|(at, _)| at).collect())
 }
 
-/// Looks at rows that have another value in a column with what their table asks of them.
-async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, at: usize) -> Result<()> {
+/// Gives a column of `new` its type; `None`: the values that it has in `table` are good as they are.
+fn convert(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    new: &mut TableDescriptor,
+    change: &Change<'_>,
+) -> Result<Option<Conversion>> {
+    let (catalog, name, using) = (cx.txn.catalog().snapshot(), &change.name, change.using.as_deref());
+    let at = position(table, name)?;
+    let (from, to) =
+        (table.columns[at].ty, binding::collated(cx, usable_type(cx, change.ty)?, change.collation)?);
+    composite::refuse_member(catalog, name, to, crate::oid::derived::row_type(table.oid))?;
+    composite::refuse_rewrite(catalog, table)?;
+    refuse_users(cx, table, at)?;
+    exclusion::refuse_type(cx, table, at as i16 + 1)?;
+    let text = match using {
+        Some(using) => stored::kept_text(cx, using.to_owned(), Some(table)),
+        None => format!("\"{}\"", name.replace('"', "\"\"")),
+    };
+    let value = match bind_text(cx, &text, Some(table), to) {
+        Ok(expr) => Ok(expr),
+        Err(error) => match row_value::statement(cx, using.unwrap_or(&text), table, to, &error) {
+            Some(statement) if using.is_some() => Err(statement),
+            _ => return Err(cannot_cast(cx, error, name, to, change.ty, using.is_some())),
+        },
+    };
+    check_default(cx, table, at, to)?;
+    let column = &mut new.columns[at];
+    (column.ty, column.hints.storage) = (to, None);
+    if using.is_none() && holds_all(from, to) {
+        return Ok(None);
+    }
+    column.missing = None;
+    Ok(Some(Conversion { at, text, value, is_wider: using.is_none() && widens(from, to) }))
+}
+
+/// Looks at rows that have other values in some columns with what their table asks of them.
+async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
     let table = index::current(cx, oid)?;
-    let (number, ty) = (at as i16 + 1, table.columns[at].ty.oid);
     for check in table.checks.iter().filter(|check| !check.not_valid) {
         check::check_rows(cx, &table, check).await?;
     }
-    foreign_key::check_again(cx, oid, number).await?;
-    widen_sequence(cx, oid, number, ty).await
+    for at in columns {
+        let column = &table.columns[*at];
+        foreign_key::check_again(cx, oid, column.number).await?;
+        widen_sequence(cx, oid, column.number, column.ty.oid).await?;
+    }
+    Ok(())
 }
 
 /// Begins to fill the successor of a table.

@@ -3,7 +3,7 @@
 use super::names::{display, fold, missing, parts, path, schema_named, table, target};
 use super::{change, index};
 use crate::bind::bind_stored_expr;
-use crate::catalog::{Descriptor, ExtendedStatistics};
+use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::CreateStatistics;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -54,6 +54,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
         },
         columns,
         expressions,
+        comment: None,
     });
     change::replace(cx, Descriptor::Table(table)).await
 }
@@ -92,25 +93,39 @@ pub(super) fn named(cx: &ExecContext<'_>, schema: Oid, name: &str) -> Option<(Oi
     })
 }
 
+/// The table of a statistics object that the role owns, and its own OID; 42704 if there is none.
+fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, Oid)> {
+    let mut all = parts(name)?;
+    let last = all.pop().unwrap_or_default();
+    let schemas = match all.pop() {
+        Some(schema) => vec![schema_named(&schema, cx)?],
+        None => path(cx),
+    };
+    let Some((table, oid)) = schemas.into_iter().find_map(|schema| named(cx, schema, &last)) else {
+        let message = format!("statistics object \"{}\" does not exist", display(name));
+        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+    };
+    let table = index::current(cx, table)?;
+    change::require_owner(cx, "statistics object", &last, table.owner)?;
+    Ok((table, oid))
+}
+
+pub(super) async fn comment(name: &ObjectName, text: Option<String>, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (mut table, oid) = find(name, cx)?;
+    table.statistics.iter_mut().filter(|it| it.oid == oid).for_each(|it| it.comment.clone_from(&text));
+    change::replace(cx, Descriptor::Table(table)).await
+}
+
 pub(super) async fn drop(names: &[ObjectName], if_exists: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     for name in names {
-        let mut all = parts(name)?;
-        let last = all.pop().unwrap_or_default();
-        let schemas = match all.pop() {
-            Some(schema) => vec![schema_named(&schema, cx)?],
-            None => path(cx),
-        };
-        let Some((table, oid)) = schemas.into_iter().find_map(|schema| named(cx, schema, &last)) else {
-            let message = format!("statistics object \"{}\" does not exist", display(name));
-            missing(SqlError::new(SqlState::UNDEFINED_OBJECT, message), if_exists, cx)?;
-            continue;
-        };
-        let table = index::current(cx, table)?;
-        change::require_owner(cx, "statistics object", &last, table.owner)?;
-        change::exclude_users(cx, &table).await?;
-        let mut table = index::current(cx, table.oid)?;
-        table.statistics.retain(|statistics| statistics.oid != oid);
-        change::replace(cx, Descriptor::Table(table)).await?;
+        match find(name, cx) {
+            Ok((mut table, oid)) => {
+                change::exclude_users(cx, &table).await?;
+                table.statistics.retain(|statistics| statistics.oid != oid);
+                change::replace(cx, Descriptor::Table(table)).await?;
+            }
+            Err(error) => missing(error, if_exists, cx)?,
+        }
     }
     Ok(())
 }

@@ -122,6 +122,11 @@ async fn begin(
     check_options(&create.options)?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
     let refused = |message: &str| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    if schema == Oid::PG_CATALOG {
+        let message = format!("permission denied to create \"pg_catalog.{name}\"");
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+            .with_detail("System catalog modifications are currently disallowed."));
+    }
     if create.unlogged && is_temporary {
         return refused("only temporary relations may be created in temporary schemas");
     }

@@ -1,6 +1,7 @@
 //! Names that stand for several columns: a join's merged columns, and whole rows.
 
 use super::rewrite;
+use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, TABLE_OID};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -28,6 +29,26 @@ pub(crate) fn expand_ranges(query: &mut Query) -> Result<()> {
     let rows = rows.map(|range| (range, whole_row(query, range, absent.contains(&range))));
     let meanings = Meanings { joins: joins.collect(), rows: rows.collect() };
     rewrite::query(query, 0, &mut |e, depth| expand(e, depth, &meanings))
+}
+
+/// Puts what they stand for in the place of `tableoid` and of the whole row, in an expression that a table keeps about
+/// its own rows.
+pub(crate) fn expand_own_row(
+    expr: &mut Expr,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    rewrite::replace(expr, &mut |e| {
+        let ExprKind::Column(own) = &e.kind else { return Ok(None) };
+        let field = |c: &Column| {
+            Expr::new(ExprKind::Column(ColumnRef { column: c.number, ..*own }), catalog.base_type(c.ty))
+        };
+        Ok(match own.column {
+            TABLE_OID => Some(Expr::constant(Datum::Oid(table.oid), e.ty)),
+            0 => Some(Expr::new(ExprKind::Row(table.live_columns().map(field).collect()), e.ty)),
+            _ => None,
+        })
+    })
 }
 
 /// The ranges for which an outer join may have no row.

@@ -106,9 +106,10 @@ impl Attribute<'_> {
     }
 }
 
-/// The positions of `attislocal` and `attinhcount`.
+/// The positions of `attislocal`, `attinhcount` and `attoptions`.
 const IS_LOCAL: usize = 19;
 const ANCESTORS: usize = 20;
+const OPTIONS: usize = 23;
 
 /// The columns of all relations, or of one.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
@@ -141,6 +142,7 @@ fn own(names: &Names<'_>, descriptor: &Descriptor, rows: &mut Vec<Row>) {
                 let mut row = column(names, t.oid, c);
                 let parents = names.catalog.parents_with_column(t, &c.name).count();
                 (row[IS_LOCAL], row[ANCESTORS]) = (flag(!c.inherited), Datum::Int4(parents as i32));
+                row[OPTIONS] = super::relation::options(&c.options);
                 row
             }));
         }

@@ -18,6 +18,7 @@ pub(crate) const PG_TYPE: Oid = Oid(1247);
 pub(crate) const PG_PROC: Oid = Oid(1255);
 pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
 pub(crate) const PG_NAMESPACE: Oid = Oid(2615);
+const PG_STATISTIC_EXT: Oid = Oid(3381);
 pub(crate) const PG_TRIGGER: Oid = Oid(2620);
 
 /// All comments, or those of the object of that OID.
@@ -110,6 +111,7 @@ fn of_table(table: &TableDescriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<
     let checks = table.checks.iter().map(|c| (c.oid, &c.comment));
     keys.chain(checks).for_each(|(oid, comment)| add(PG_CONSTRAINT, oid, 0, comment));
     table.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
+    table.statistics.iter().for_each(|s| add(PG_STATISTIC_EXT, s.oid, 0, &s.comment));
 }
 
 fn of_columns(relation: Oid, columns: &[Column], add: &mut dyn FnMut(Oid, Oid, i16, &Option<String>)) {

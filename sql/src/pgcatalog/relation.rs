@@ -299,7 +299,7 @@ fn persistence(table: &TableDescriptor) -> char {
     }
 }
 
-fn options(options: &[(String, String)]) -> Datum {
+pub(super) fn options(options: &[(String, String)]) -> Datum {
     match options {
         [] => Datum::Null,
         all => texts(all.iter().map(|(name, value)| format!("{name}={value}"))),

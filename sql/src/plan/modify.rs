@@ -401,7 +401,8 @@ impl RowCompiler<'_> {
     fn stored_expr(&self, text: &str, want: TypeRef) -> Result<Compiled> {
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
-        let expr = bind::bind_expr_text(&mut bind_cx, text, Some(self.table), Some(want))?;
+        let mut expr = bind::bind_expr_text(&mut bind_cx, text, Some(self.table), Some(want))?;
+        crate::ir::expand::expand_own_row(&mut expr, self.table, &self.cx.catalog)?;
         self.row_expr(&expr)
     }
 

@@ -1,8 +1,8 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, privileges, properties,
-    saga, server, session, sets, size, standard, transaction, usage, visibility,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, partition, privileges,
+    properties, saga, server, session, sets, size, standard, transaction, usage, visibility,
 };
 use crate::Oid;
 use crate::kernels::by_oid;
@@ -16,6 +16,7 @@ const FAMILIES: &[Table] = &[
     saga::TABLE,
     lock::TABLE,
     objects::TABLE,
+    partition::TABLE,
     privileges::TABLE,
     properties::TABLE,
     server::TABLE,

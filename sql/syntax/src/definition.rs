@@ -418,7 +418,7 @@ pub enum AlterAction {
         force: bool,
         on: bool,
     },
-    /// ALTER COLUMN … SET STATISTICS, STORAGE and COMPRESSION.
+    /// ALTER COLUMN … SET STATISTICS, STORAGE, COMPRESSION and options.
     Hint {
         column: Ident,
         hint: ColumnHint,
@@ -468,6 +468,9 @@ pub enum ColumnHint {
     Statistics(i64),
     Storage(String),
     Compression(String),
+    /// SET (…) and RESET (…).
+    Options(Vec<(String, String)>),
+    Reset(Vec<String>),
 }
 
 /// Where a new label goes among an enum's.
@@ -485,6 +488,7 @@ pub enum CommentOn {
     Routine { kind: RoutineKind, name: RoutineName },
     Trigger { name: Ident, on: ObjectName },
     Cast { source: DataType, target: DataType },
+    Statistics(ObjectName),
 }
 
 /// The reading of a statement of this family; `None`: it is left to the crate.
@@ -593,6 +597,8 @@ fn comment(c: &mut Cursor<'_>) -> Result<Definition> {
         let name = c.ident()?;
         c.expect(&["on"])?;
         CommentOn::Trigger { name, on: c.object_name()? }
+    } else if c.take(&["statistics"]) {
+        CommentOn::Statistics(c.object_name()?)
     } else if c.take(&["cast"]) {
         let (source, target) = cast::types(c)?;
         CommentOn::Cast { source, target }

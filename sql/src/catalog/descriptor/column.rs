@@ -34,6 +34,9 @@ pub struct Column {
     /// It is there only because a parent of its table has it, and goes with the last of these.
     #[serde(default)]
     pub inherited: bool,
+    /// `n_distinct` and `n_distinct_inherited`: kept and shown, as `hints` are.
+    #[serde(default)]
+    pub options: Vec<(String, String)>,
 }
 
 /// What somebody has set for a column that changes no answer: it is kept, shown and dumped. PostgreSQL's letters.
@@ -65,6 +68,7 @@ impl Column {
             acl: None,
             hints: ColumnHints::default(),
             inherited: false,
+            options: vec![],
         }
     }
 

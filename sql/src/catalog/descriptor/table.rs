@@ -125,4 +125,6 @@ pub struct ExtendedStatistics {
     pub columns: Vec<i16>,
     /// SQL text.
     pub expressions: Vec<String>,
+    #[serde(default)]
+    pub comment: Option<String>,
 }

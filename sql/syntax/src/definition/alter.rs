@@ -336,6 +336,8 @@ fn hint(c: &mut Cursor<'_>) -> Result<Option<ColumnHint>> {
         }
         () if c.take(&["set", "storage"]) => ColumnHint::Storage(c.label()?),
         () if c.take(&["set", "compression"]) => ColumnHint::Compression(c.label()?),
+        () if c.word_at(1).is_none() && c.take(&["set"]) => ColumnHint::Options(options(c)?),
+        () if c.take(&["reset"]) => ColumnHint::Reset(c.list_in_parentheses(Cursor::label)?),
         () => return Ok(None),
     }))
 }
