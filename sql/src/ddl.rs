@@ -7,7 +7,7 @@
 //! - `partition`, `inherit`: tables below others; `family`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
-//! - `hint`: what is said about storage and replicas, and changes no answer.
+//! - `hint`: what is said about storage and replicas, and changes no answer; `logged` is of that kind.
 //! - `dependency`: what stands and falls with what; `drop` follows it.
 //! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
@@ -47,6 +47,7 @@ mod index;
 mod inherit;
 mod large_object;
 mod like;
+mod logged;
 mod migrate;
 mod names;
 mod online;

@@ -5,10 +5,10 @@ use super::dependency::{self, Object};
 use super::hint::{reset_options, set_options};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
-    change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, owner,
-    partition, rename, retype, role, sequence, table, trigger, typed, view,
+    change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, logged,
+    owner, partition, rename, retype, role, sequence, table, trigger, typed, view,
 };
-use crate::catalog::{Descriptor, Persistence, TableDescriptor};
+use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::parse::access::RoleName;
@@ -96,12 +96,13 @@ pub(super) fn pass(action: &AlterAction) -> u8 {
 }
 
 /// The words of an action that neither a materialized view nor another kind of relation takes.
-fn for_tables_only(action: &AlterAction) -> Option<&'static str> {
+fn for_tables_only(action: &AlterAction, of: &Descriptor) -> Option<&'static str> {
     Some(match action {
         AlterAction::Inherit(_) => "INHERIT",
         AlterAction::NoInherit(_) => "NO INHERIT",
         AlterAction::Attach { .. } => "ATTACH PARTITION",
         AlterAction::Detach { .. } => "DETACH PARTITION",
+        AlterAction::Logged(_) if matches!(of, Descriptor::Sequence(_)) => return None,
         AlterAction::Logged(true) => "SET LOGGED",
         AlterAction::Logged(false) => "SET UNLOGGED",
         _ => return None,
@@ -151,7 +152,7 @@ pub(super) async fn apply(
 async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     let found = found.ok_or_else(|| SqlError::internal("relation vanished during DDL"))?;
-    if let Some(words) = for_tables_only(action) {
+    if let Some(words) = for_tables_only(action, &found) {
         family::plain_table(&found, words)?;
     }
     let Descriptor::Table(table) = &*found else { return other(&found, action, cx).await };
@@ -208,7 +209,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
             return partition::attach(cx, &table, child, bound).await;
         }
         AlterAction::Detach { table: child, how } => return partition::detach(cx, &table, child, *how).await,
-        AlterAction::Logged(logged) => table.persistence = persistence(cx, &table, *logged)?,
+        AlterAction::Logged(on) => return logged::table(cx, table, *on).await,
         AlterAction::ReplicaIdentity { identity, index } => {
             return hint::identify(cx, table, *identity, index.as_ref().map(fold)).await;
         }
@@ -220,32 +221,6 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         _ => return Err(SqlError::not_built("this form of ALTER TABLE")),
     }
     change::replace(cx, Descriptor::Table(table)).await
-}
-
-/// SET LOGGED and UNLOGGED. The rows of both kinds are kept alike; no logged table may refer to an unlogged one.
-fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> Result<Persistence> {
-    let (catalog, name) = (cx.txn.catalog().snapshot(), &table.name);
-    if family::is_temporary(table) {
-        return Err(family::refused(format!(
-            "cannot change logged status of table \"{name}\" because it is temporary"
-        )));
-    }
-    let (wanted, to, from) = match logged {
-        true => (Persistence::Permanent, "logged", "unlogged"),
-        false => (Persistence::Unlogged, "unlogged", "logged"),
-    };
-    let related: Vec<&TableDescriptor> = match logged {
-        true => table.foreign_keys.iter().filter_map(|key| catalog.table(key.referenced_table)).collect(),
-        false => catalog.referencing(table.oid).collect(),
-    };
-    match related.iter().find(|other| other.oid != table.oid && other.persistence != wanted) {
-        Some(other) if table.persistence != wanted => Err(family::refused(format!(
-            "could not change table \"{name}\" to {to} because it references {from} table \"{}\"",
-            other.name
-        ))),
-        _ if table.partitioned.is_some() => Ok(table.persistence),
-        _ => Ok(wanted),
-    }
 }
 
 /// Actions of relations that are no tables.
@@ -262,6 +237,9 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
             }
             sequence::alter(found.clone(), options, cx).await
+        }
+        (Descriptor::Sequence(found), AlterAction::Logged(on)) => {
+            logged::sequence(cx, found.clone(), *on).await
         }
         (Descriptor::View(found), AlterAction::SetOptions(options)) => {
             view::check_new_options(found, options, cx)?;

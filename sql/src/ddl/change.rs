@@ -179,8 +179,16 @@ fn refuse_type_name(cx: &ExecContext<'_>, descriptor: &Descriptor) -> Result<()>
     })
 }
 
-/// 55006 while deferred checks of the transaction look at the table.
+/// 55006 while a statement around this one changes the table, or deferred checks of the transaction look at it.
 pub(super) fn refuse_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, command: &str) -> Result<()> {
+    let mut with_above = std::iter::once(table).chain(cx.txn.catalog().snapshot().partitioned_above(table));
+    if with_above.any(|table| cx.txn.changing.contains(&table.oid)) {
+        let message = format!(
+            "cannot {command} \"{}\" because it is being used by active queries in this session",
+            table.name
+        );
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
+    }
     if cx.txn.constraints.waits_for(table.oid) {
         let message = format!("cannot {command} \"{}\" because it has pending trigger events", table.name);
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));

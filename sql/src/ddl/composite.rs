@@ -56,8 +56,11 @@ pub(super) fn refuse_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
         let message = format!("composite type {name} cannot be made a member of itself");
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
+    if has_key(catalog.base_type(ty).oid, catalog) {
+        return Ok(());
+    }
     match sorted_by(catalog, of) {
-        Some(index) if !has_key(catalog.base_type(ty).oid, catalog) => Err(SqlError::not_built(format!(
+        Some(index) => Err(SqlError::not_built(format!(
             "a column without order in the rows that index \"{index}\" is sorted by"
         ))),
         _ => Ok(()),
@@ -185,13 +188,11 @@ fn refuse_holders(
 }
 
 /// A table's column with values of a type, however deep inside.
-fn holder(catalog: &CatalogSnapshot, ty: Oid) -> Option<(&str, &str)> {
+fn holder<'c>(catalog: &'c CatalogSnapshot, ty: Oid) -> Option<(&'c str, &'c str)> {
     if let Some(found) = catalog.user_array_of(ty).and_then(|array| holder(catalog, array)) {
         return Some(found);
     }
-    let mut objects: Vec<_> = catalog.objects().collect();
-    objects.sort_unstable_by_key(|object| object.oid());
-    objects.into_iter().find_map(|object| match &**object {
+    let within = |object: &'c Descriptor| match object {
         Descriptor::Table(table) => {
             let column = table.live_columns().find(|column| column.ty.oid == ty)?;
             Some((table.name.as_str(), column.name.as_str()))
@@ -202,7 +203,9 @@ fn holder(catalog: &CatalogSnapshot, ty: Oid) -> Option<(&str, &str)> {
         }
         Descriptor::Type(domain) if catalog.domain(domain.oid)?.base.oid == ty => holder(catalog, domain.oid),
         _ => None,
-    })
+    };
+    let found = catalog.objects().filter_map(|object| Some((object.oid(), within(object)?)));
+    found.min().map(|(_, column)| column)
 }
 
 /// 42809 for a type that goes with its table.

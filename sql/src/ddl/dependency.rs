@@ -3,10 +3,11 @@
 //! An object that cannot be without another goes silently with it (a table's indexes); one that uses
 //! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
 //! on some objects, in the order in which it has to go. `keys` looks at keys and triggers, `texts` into kept expressions,
-//! `message` tells of it.
+//! `named` spares searches, `message` tells of it.
 
 mod keys;
 mod message;
+mod named;
 mod texts;
 
 pub(super) use message::{confirm, describe, kind_word, required_by};
@@ -86,8 +87,13 @@ pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Depen
     if objects.is_empty() {
         return vec![];
     }
-    let mut search =
-        Search { catalog, named: named(catalog), open: vec![], found: vec![], places: FxHashMap::default() };
+    let mut search = Search {
+        catalog,
+        named: named::all(catalog),
+        open: vec![],
+        found: vec![],
+        places: FxHashMap::default(),
+    };
     for object in objects {
         search.visit(Dependent { object: *object, on: None, bond: Bond::Use });
     }
@@ -154,37 +160,6 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
         Object::Column(table, number) | Object::Default(table, number) => (table, number),
     };
     (std::cmp::Reverse(oid), number)
-}
-
-/// The relations and types that `of_relation`, `of_type` or `owned_sequences` find something for. Each of those looks at
-/// all objects, which is too much for every one of many partitions.
-fn named(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
-    let mut named = FxHashSet::default();
-    for object in catalog.objects() {
-        match &**object {
-            Descriptor::Table(table) => {
-                named.extend(table.columns.iter().map(|column| column.ty.oid));
-                let policies = table.row_security.policies.iter();
-                named.extend(
-                    policies
-                        .flat_map(|it| it.using_relations.iter().chain(&it.check_relations))
-                        .map(|it| it.oid),
-                );
-            }
-            Descriptor::Composite(ty) => named.extend(ty.columns.iter().map(|column| column.ty.oid)),
-            Descriptor::Type(ty) => {
-                named.extend(catalog.domain(ty.oid).map(|domain| domain.base.oid));
-                named.extend(RangeRow::of_user(ty.oid).map(|row| row.element));
-            }
-            Descriptor::Function(function) => named.extend(function.types()),
-            Descriptor::Sequence(sequence) => named.extend(sequence.owned_by.map(|(table, _)| table)),
-            _ => {}
-        }
-    }
-    for (_, query) in stored_queries(catalog) {
-        named.extend(query.relations.iter().map(|it| it.oid).chain(query.types.iter().map(|(_, ty)| *ty)));
-    }
-    named
 }
 
 /// The direct dependents of an object.

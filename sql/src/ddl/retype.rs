@@ -3,6 +3,7 @@
 
 use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, refuse_system, sequence_of};
+use super::dependency::kind_word;
 use super::family::{self, Gift, refused};
 use super::names::fold;
 use super::row_value::{self, RowValue};
@@ -23,6 +24,7 @@ use crate::table::Successor;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
+use std::sync::Arc;
 
 /// Another type for one column: by the assignment cast, or by USING.
 struct Change<'a> {
@@ -324,31 +326,27 @@ fn refuse_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
         }
     }
-    let mut objects: Vec<_> = catalog.objects().collect();
-    objects.sort_unstable_by_key(|object| object.oid());
-    for view in objects {
-        let (query, kind) = match &**view {
-            Descriptor::View(view) => (&view.query, "view"),
-            Descriptor::Table(t) => match &t.materialized {
-                Some(materialized) => (&materialized.query, "materialized view"),
-                None => continue,
-            },
-            _ => continue,
+    let reads = |object: &&Arc<Descriptor>| {
+        let query = match &***object {
+            Descriptor::View(view) => Some(&view.query),
+            Descriptor::Table(table) => table.materialized.as_ref().map(|it| &it.query),
+            _ => None,
         };
-        if query.relations.iter().any(|r| r.oid == table.oid && r.used.contains(&number)) {
-            let message = "cannot alter type of a column used by a view or rule";
-            let detail = format!("rule _RETURN on {kind} {} depends on column \"{name}\"", view.name());
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
-        }
-    }
-    Ok(())
+        query.is_some_and(|query| {
+            query.relations.iter().any(|r| r.oid == table.oid && r.used.contains(&number))
+        })
+    };
+    let Some(view) = catalog.objects().filter(reads).min_by_key(|view| view.oid()) else { return Ok(()) };
+    let message = "cannot alter type of a column used by a view or rule";
+    let detail = format!("rule _RETURN on {} {} depends on column \"{name}\"", kind_word(view), view.name());
+    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail))
 }
 
 /// The sequence of an identity column has the column's type.
 async fn widen_sequence(cx: &mut ExecContext<'_>, table: Oid, column: i16, ty: Oid) -> Result<()> {
     let identity = cx.txn.catalog().snapshot().table(table).and_then(|t| t.column(column)?.identity);
-    match sequence_of(cx, table, column) {
-        Some(sequence) if identity.is_some() && sequence.ty != ty => {
+    match identity.and_then(|_| sequence_of(cx, table, column)) {
+        Some(sequence) if sequence.ty != ty => {
             let name = match ty {
                 Oid::INT2 => DataType::SmallInt(None),
                 Oid::INT4 => DataType::Integer(None),

@@ -12,7 +12,7 @@ use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
 
 pub(super) async fn create(
     name: &ObjectName,
-    is_temporary: bool,
+    (is_temporary, unlogged): (bool, bool),
     if_not_exists: bool,
     options: &[SequenceOption],
     cx: &mut ExecContext<'_>,
@@ -30,6 +30,7 @@ pub(super) async fn create(
         schema,
         owner: cx.info.role,
         temporary: cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema),
+        unlogged,
         ..of_type(Oid::INT8)
     };
     apply(&mut sequence, options, Purpose::New, cx).await?;

@@ -95,8 +95,8 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::CreateSchema { schema, elements } => {
             Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
         }
-        Definition::CreateSequence { name, temporary, if_not_exists, options } => {
-            sequence::create(name, *temporary, *if_not_exists, options, cx).await?
+        Definition::CreateSequence { name, temporary, unlogged, if_not_exists, options } => {
+            sequence::create(name, (*temporary, *unlogged), *if_not_exists, options, cx).await?
         }
         Definition::CreateEnum { name, labels } => {
             create_enum(name, labels, cx).await.map(|()| "CREATE TYPE")?

@@ -86,7 +86,8 @@ pub(crate) fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style
 }
 
 fn checked(condition: String, check: &CheckConstraint) -> String {
-    format!("CHECK ({condition}){}", if check.not_valid { " NOT VALID" } else { "" })
+    let no_inherit = if check.no_inherit { " NO INHERIT" } else { "" };
+    format!("CHECK ({condition}){no_inherit}{}", if check.not_valid { " NOT VALID" } else { "" })
 }
 
 fn foreign_key(names: &Names<'_>, table: &TableDescriptor, key: &ForeignKey) -> String {

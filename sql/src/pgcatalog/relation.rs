@@ -258,7 +258,11 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             owner: s.owner,
             file: u64::from(s.oid.0),
             kind: 'S',
-            persistence: if s.temporary { 't' } else { 'p' },
+            persistence: match (s.temporary, s.unlogged) {
+                (true, _) => 't',
+                (_, true) => 'u',
+                _ => 'p',
+            },
             columns: 3,
             acl: privilege::acl(names, s.acl.as_ref()),
             ..plain(s.oid, &s.name, s.schema)

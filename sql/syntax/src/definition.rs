@@ -67,6 +67,7 @@ pub enum Definition {
     CreateSequence {
         name: ObjectName,
         temporary: bool,
+        unlogged: bool,
         if_not_exists: bool,
         options: Vec<SequenceOption>,
     },

@@ -28,6 +28,9 @@ pub struct SequenceDescriptor {
     /// It ends with its session, and no log holds its count.
     #[serde(default)]
     pub temporary: bool,
+    /// It is shown and dumped so, and is as safe as any other.
+    #[serde(default)]
+    pub unlogged: bool,
     #[serde(default)]
     pub acl: Option<Vec<AclItem>>,
     #[serde(default)]

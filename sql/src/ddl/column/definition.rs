@@ -174,6 +174,7 @@ impl Definition {
             owner: self.table.owner,
             owned_by: Some((self.table.oid, number)),
             temporary: self.table.persistence == Persistence::Temporary,
+            unlogged: self.table.persistence == Persistence::Unlogged,
             ..sequence::of_type(ty)
         };
         sequence::apply(&mut sequence, options, Purpose::New, cx).await?;

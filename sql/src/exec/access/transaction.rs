@@ -59,6 +59,8 @@ pub struct TxnHandle {
     pub(crate) tally: Tally,
     /// The bodies around the running statement, the outermost first.
     pub(crate) callers: Vec<Caller>,
+    /// The tables of the modifications that are under way, the innermost last. Their triggers may not redefine them.
+    pub(crate) changing: SmallVec<[Oid; 2]>,
 }
 
 /// A place to roll back to.
@@ -74,6 +76,7 @@ pub struct Savepoint {
     large_objects: Since,
     audit: usize,
     tally: Vec<Lasting>,
+    changing: usize,
 }
 
 /// What a statement sees, while statements of functions and triggers run inside of it.
@@ -103,6 +106,7 @@ impl TxnHandle {
             audit: Audit::default(),
             tally: Tally::default(),
             callers: Vec::new(),
+            changing: SmallVec::new(),
         }
     }
 
@@ -315,6 +319,7 @@ impl TxnHandle {
             large_objects: self.large_objects.now(),
             audit: self.audit.mark(),
             tally: self.tally.mark(),
+            changing: self.changing.len(),
         }
     }
 
@@ -338,6 +343,7 @@ impl TxnHandle {
         self.large_objects.rollback_to(savepoint.large_objects);
         self.audit.rollback_to(savepoint.audit);
         self.tally.rollback_to(&savepoint.tally);
+        self.changing.truncate(savepoint.changing);
         match &mut self.open {
             Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
             None => Err(SqlError::internal("savepoint of a transaction that ended")),

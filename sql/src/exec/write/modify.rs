@@ -141,7 +141,10 @@ pub(crate) async fn run(
         if modify.family.as_ref().is_some_and(|family| family.pruning.is_some()) {
             Box::pin(change.hold_searched()).await?;
         }
-        change.make().await.map_err(SqlError::past_replanning)?;
+        change.cx.txn.changing.push(modify.codec.table.oid);
+        let made = change.make().await;
+        change.cx.txn.changing.pop();
+        made.map_err(SqlError::past_replanning)?;
         let Change { affected, returning, held, .. } = change;
         state.done = Some(affected);
         state.returning = returning;

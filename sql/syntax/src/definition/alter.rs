@@ -55,6 +55,8 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView | ObjectKind::Index => {
                 c.list(table_action)?
             }
+            ObjectKind::Sequence if c.take(&["set", "logged"]) => vec![AlterAction::Logged(true)],
+            ObjectKind::Sequence if c.take(&["set", "unlogged"]) => vec![AlterAction::Logged(false)],
             ObjectKind::Sequence => vec![AlterAction::Sequence(sequence_options(c)?)],
             ObjectKind::Type if c.take(&["add", "value"]) => vec![add_value(c)?],
             ObjectKind::Type => c.list(|c| {

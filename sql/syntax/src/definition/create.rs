@@ -24,7 +24,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     let _ = c.take(&["global"]) || c.take(&["local"]);
     let temporary = c.take(&["temp"]) || c.take(&["temporary"]);
     let unlogged = !temporary && c.take(&["unlogged"]);
-    if unlogged && c.word() != Some("table") {
+    if unlogged && !matches!(c.word(), Some("table" | "sequence")) {
         return Ok(None);
     }
     let misplaced = match c.word() {
@@ -53,7 +53,13 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     } else if c.take(&["sequence"]) {
         let if_not_exists = c.take(&["if", "not", "exists"]);
         let name = c.object_name()?;
-        Some(Definition::CreateSequence { name, temporary, if_not_exists, options: sequence_options(c)? })
+        Some(Definition::CreateSequence {
+            name,
+            temporary,
+            unlogged,
+            if_not_exists,
+            options: sequence_options(c)?,
+        })
     } else if c.take(&["type"]) {
         Some(new_type(c)?)
     } else if c.take(&["domain"]) {

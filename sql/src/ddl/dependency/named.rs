@@ -1,0 +1,38 @@
+//! Which relations and types anything names at all.
+
+use super::stored_queries;
+use crate::Oid;
+use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::registry::RangeRow;
+use rustc_hash::FxHashSet;
+
+/// The relations and types that `of_relation`, `of_type` or `owned_sequences` find something for. Each of those looks at
+/// all objects, which is too much for every one of many partitions.
+pub(super) fn all(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
+    let mut named = FxHashSet::default();
+    for object in catalog.objects() {
+        match &**object {
+            Descriptor::Table(table) => {
+                named.extend(table.columns.iter().map(|column| column.ty.oid));
+                let policies = table.row_security.policies.iter();
+                named.extend(
+                    policies
+                        .flat_map(|it| it.using_relations.iter().chain(&it.check_relations))
+                        .map(|it| it.oid),
+                );
+            }
+            Descriptor::Composite(ty) => named.extend(ty.columns.iter().map(|column| column.ty.oid)),
+            Descriptor::Type(ty) => {
+                named.extend(catalog.domain(ty.oid).map(|domain| domain.base.oid));
+                named.extend(RangeRow::of_user(ty.oid).map(|row| row.element));
+            }
+            Descriptor::Function(function) => named.extend(function.types()),
+            Descriptor::Sequence(sequence) => named.extend(sequence.owned_by.map(|(table, _)| table)),
+            _ => {}
+        }
+    }
+    for (_, query) in stored_queries(catalog) {
+        named.extend(query.relations.iter().map(|it| it.oid).chain(query.types.iter().map(|(_, ty)| *ty)));
+    }
+    named
+}

@@ -1,0 +1,64 @@
+//! SET LOGGED and SET UNLOGGED. Both kinds are kept alike: only the catalog tells them apart.
+
+use super::{change, family};
+use crate::Result;
+use crate::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
+use crate::exec::access::ExecContext;
+
+/// A table takes its sequences along.
+pub(super) async fn table(cx: &mut ExecContext<'_>, mut table: TableDescriptor, logged: bool) -> Result<()> {
+    let wanted = persistence(cx, &table, logged)?;
+    if std::mem::replace(&mut table.persistence, wanted) == wanted {
+        return Ok(());
+    }
+    let owned = cx.txn.catalog().snapshot().objects().filter_map(|object| match &**object {
+        Descriptor::Sequence(it) if it.owned_by.is_some_and(|(owner, _)| owner == table.oid) => {
+            Some(it.clone())
+        }
+        _ => None,
+    });
+    let owned: Vec<SequenceDescriptor> = owned.collect();
+    for found in owned {
+        sequence(cx, found, logged).await?;
+    }
+    change::replace(cx, Descriptor::Table(table)).await
+}
+
+pub(super) async fn sequence(
+    cx: &mut ExecContext<'_>,
+    found: SequenceDescriptor,
+    logged: bool,
+) -> Result<()> {
+    if found.temporary {
+        let message =
+            format!("cannot change logged status of table \"{}\" because it is temporary", found.name);
+        return Err(family::refused(message));
+    }
+    change::replace(cx, Descriptor::Sequence(SequenceDescriptor { unlogged: !logged, ..found })).await
+}
+
+/// What a table becomes. No logged table may refer to an unlogged one.
+fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> Result<Persistence> {
+    let (catalog, name) = (cx.txn.catalog().snapshot(), &table.name);
+    if family::is_temporary(table) {
+        return Err(family::refused(format!(
+            "cannot change logged status of table \"{name}\" because it is temporary"
+        )));
+    }
+    let (wanted, to, from) = match logged {
+        true => (Persistence::Permanent, "logged", "unlogged"),
+        false => (Persistence::Unlogged, "unlogged", "logged"),
+    };
+    let related: Vec<&TableDescriptor> = match logged {
+        true => table.foreign_keys.iter().filter_map(|key| catalog.table(key.referenced_table)).collect(),
+        false => catalog.referencing(table.oid).collect(),
+    };
+    match related.iter().find(|other| other.oid != table.oid && other.persistence != wanted) {
+        Some(other) if table.persistence != wanted => Err(family::refused(format!(
+            "could not change table \"{name}\" to {to} because it references {from} table \"{}\"",
+            other.name
+        ))),
+        _ if table.partitioned.is_some() => Ok(table.persistence),
+        _ => Ok(wanted),
+    }
+}
