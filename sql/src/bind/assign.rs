@@ -2,13 +2,11 @@
 
 use super::Binder;
 use super::coerce::place;
-use super::element::is_store;
 use super::row::row_fields;
 use super::scope::Clause;
-use super::subfield::is_field;
+use super::subfield::is_part;
 use crate::catalog::{Column, Identity, TableDescriptor};
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::parse::element_of;
 use crate::parse::lexer::offset_of;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Spanned};
@@ -23,23 +21,9 @@ impl Binder<'_> {
         let mut set: Vec<(i16, Expr)> = Vec::with_capacity(assignments.len());
         let mut in_parts: Vec<&Column> = vec![];
         for assignment in assignments {
-            if let (AssignmentTarget::ColumnName(name), Some((chain, value))) =
-                (&assignment.target, element_of(&assignment.value))
-            {
-                let column = self.assigned_column(table, name)?;
-                let earlier = set.iter().position(|(n, value)| *n == column.number && is_store(value));
-                let before = earlier.map(|at| set.remove(at).1);
-                let value = self.store(column, before, chain, value)?;
-                if set.iter().any(|(n, _)| *n == column.number) {
-                    return Err(assigned_twice(name));
-                }
-                set.push((column.number, value));
-                in_parts.push(column);
-                continue;
-            }
             let values = match &assignment.target {
-                AssignmentTarget::ColumnName(name) if is_field(name) => {
-                    in_parts.push(self.set_field(table, name, &assignment.value, &mut set)?);
+                AssignmentTarget::ColumnName(name) if is_part(name) => {
+                    self.set_part(table, (name, &assignment.value), &mut set, &mut in_parts)?;
                     continue;
                 }
                 AssignmentTarget::ColumnName(name) => {

@@ -1,4 +1,4 @@
-//! INSERT, UPDATE and DELETE. `assign` gives their columns values, `element` parts of columns; `conflict` is ON CONFLICT,
+//! INSERT, UPDATE and DELETE. `assign` gives their columns values, `subfield` parts of columns; `conflict` is ON CONFLICT,
 //! `merge` MERGE.
 
 use super::Binder;
@@ -6,7 +6,7 @@ use super::assign::named_column;
 use super::coerce::place;
 use super::conflict::Inference;
 use super::scope::Clause;
-use super::subfield::is_field;
+use super::subfield::is_part;
 use super::updatable::Command;
 use super::walk::any;
 use crate::catalog::{Column, Descriptor, Identity, TableDescriptor};
@@ -95,7 +95,7 @@ impl Binder<'_> {
         let (named, overriding) = overriding_of(&insert.columns);
         let (columns, source) = match &insert.source {
             None => (Vec::new(), InsertSource::DefaultValues),
-            Some(query) if named.iter().any(is_field) => self.insert_fields(table, named, query)?,
+            Some(query) if named.iter().any(is_part) => self.insert_parts(table, named, query)?,
             Some(query) => {
                 let given = self.insert_columns(table, named)?;
                 let places: Vec<Offset> = named.iter().map(|c| offset_of(c.span())).collect();
@@ -127,6 +127,10 @@ impl Binder<'_> {
         }
         let mut columns: Vec<&Column> = Vec::with_capacity(names.len());
         for name in names {
+            if is_part(name) {
+                let error = SqlError::not_built("INSERT into parts of columns in MERGE");
+                return Err(place(error, offset_of(name.span())));
+            }
             let ident = name.0.last().and_then(|p| p.as_ident());
             let Some(ident) = ident else { return Err(SqlError::internal("a column name is empty")) };
             let column = named_column(table, &ident.value, offset_of(ident.span))?;

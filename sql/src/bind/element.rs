@@ -3,38 +3,26 @@
 
 use super::Binder;
 use super::coerce::place;
-use super::scope::Clause;
-use crate::catalog::Column;
-use crate::ir::{ARRAY_STORE, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE, Subscript};
+use super::subfield::Assigned;
+use crate::ir::{ARRAY_STORE, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, Subscript};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{self, AccessExpr, Spanned};
-
-/// Whether an assigned value replaces a part only.
-pub(super) fn is_store(value: &Expr) -> bool {
-    matches!(value.kind, ExprKind::Call { function: ARRAY_STORE | JSONB_STORE | HSTORE_STORE, .. })
-}
+use sqlparser::ast::{AccessExpr, Spanned};
 
 impl Binder<'_> {
-    /// `before`: what an earlier assignment of the statement made of the column.
-    pub(super) fn store(
+    /// A container with another value where the subscripts lead, or further inside of that.
+    pub(super) fn with_element(
         &mut self,
-        column: &Column,
-        before: Option<Expr>,
+        base: Expr,
         chain: &[AccessExpr],
-        value: &ast::Expr,
+        inner: Assigned<'_>,
     ) -> Result<Expr> {
-        let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
-        let ty = self.base_type(column.ty);
-        let base = before.unwrap_or_else(|| Expr::new(ExprKind::Column(own), ty));
-        let around = std::mem::replace(&mut self.clause, Clause::Update);
-        let subscripts = self.subscripts(chain);
-        self.clause = around;
-        let subscripts = subscripts?;
+        let ty = base.ty;
+        let subscripts = self.subscripts(chain)?;
         let counts = matches!(subscripts.first(), Some(Subscript::Index(index)) if index.ty.oid == Oid::INT4);
-        let part = self.subscript(Expr::new(ExprKind::Column(own), ty), subscripts)?;
+        let part = self.subscript(base.clone(), subscripts)?;
         let element = match ty.oid {
             Oid::HSTORE => Oid::TEXT,
             container => self.element_of(container).unwrap_or(container),
@@ -42,7 +30,13 @@ impl Binder<'_> {
         // A slice is an array again.
         let is_whole = ty.oid == Oid::JSONB || part.ty.oid == ty.oid;
         let target = if is_whole { ty } else { TypeRef { typmod: ty.typmod, ..self.ty(element) } };
-        let value = self.stored_value(column, value, target)?;
+        let value = match inner.path {
+            [] => self.stored_value(inner.owner, inner.value, target)?,
+            _ => {
+                let changed = self.with_part(Expr { ty: self.base_type(target), ..part.clone() }, inner)?;
+                self.in_domain(changed, target)
+            }
+        };
         let constant = |value, ty| Expr::new(ExprKind::Const(value), TypeRef::of(ty));
         let (function, shape, places) = match part.kind {
             ExprKind::Subscript { subscripts, .. } => {
@@ -70,13 +64,11 @@ impl Binder<'_> {
         Ok(Expr::new(ExprKind::Call { function, operator: Oid::NONE, args }, ty))
     }
 
-    fn stored_value(&mut self, column: &Column, value: &ast::Expr, target: TypeRef) -> Result<Expr> {
-        let value = self.expr_in(Clause::Update, value)?;
+    fn stored_value(&mut self, owner: &str, value: Expr, target: TypeRef) -> Result<Expr> {
         let base = self.base_type(target);
         if !self.can_coerce(value.ty.oid, base.oid, CastContext::Assignment) {
             let message = format!(
-                "subscripted assignment to \"{}\" requires type {} but expression is of type {}",
-                column.name,
+                "subscripted assignment to \"{owner}\" requires type {} but expression is of type {}",
                 self.type_label(target.oid),
                 self.type_label(value.ty.oid)
             );

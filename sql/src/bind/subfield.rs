@@ -1,92 +1,145 @@
-//! Assignments to fields of a column: `SET home.zip = …`, `INSERT INTO t (home.zip) …`. The column gets a new
-//! row, made of its old fields and the new one.
+//! Assignments to parts of a column: `SET home.zip = …`, `INSERT INTO t (stops[1].zip) …`. The column gets a new value,
+//! made of its old parts and the new one. Fields are here, `element` has subscripts.
 
 use super::Binder;
-use super::assign::{is_default, named_column};
+use super::assign::{is_default, named_column, refuse_update};
 use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
+use super::select::output_columns;
 use crate::catalog::{Column, TableDescriptor};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, InsertSource, Offset};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
+};
 use crate::parse::lexer::offset_of;
+use crate::parse::{subscripts_of, too_deep};
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
-use crate::{Result, SqlError, SqlState};
-use sqlparser::ast::{self, Ident, ObjectName, Spanned};
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::{self, AccessExpr, ObjectName};
 
-/// A column by name, and the way to one of its fields; no way: the column itself.
-struct Place<'a, 't> {
+/// Nodes of the expression that a column's earlier assignments have made. A part inside of an element reads that
+/// expression again, so it may double with each.
+const MOST_NODES: usize = 100_000;
+
+/// One step from a value to a part of it.
+pub(super) enum Step {
+    Field(String),
+    Subscripts(Vec<AccessExpr>),
+}
+
+/// A value on its way to a part of another.
+pub(super) struct Assigned<'a> {
+    /// The name of the column or field that it goes into.
+    pub(super) owner: &'a str,
+    pub(super) path: &'a [Step],
+    pub(super) value: Expr,
+    /// Where the column is named.
+    at: Offset,
+}
+
+/// A column by name, and the way to one of its parts; no way: the column itself.
+struct Place<'t> {
     column: &'t Column,
-    path: Vec<&'a Ident>,
+    path: Vec<Step>,
+    at: Offset,
 }
 
-fn place_of<'a, 't>(table: &'t TableDescriptor, name: &'a ObjectName) -> Result<Place<'a, 't>> {
-    let mut path: Vec<&Ident> = name.0.iter().filter_map(|part| part.as_ident()).collect();
-    if path.is_empty() {
-        return Err(SqlError::internal("a column name is empty"));
+impl Place<'_> {
+    fn given(&self, value: Expr) -> Assigned<'_> {
+        Assigned { owner: &self.column.name, path: &self.path, value, at: self.at }
     }
-    let first = path.remove(0);
-    Ok(Place { column: named_column(table, &first.value, offset_of(first.span))?, path })
 }
 
-/// Whether a name in SET or a column list means a field.
-pub(super) fn is_field(name: &ObjectName) -> bool {
+fn place_of<'t>(table: &'t TableDescriptor, name: &ObjectName) -> Result<Place<'t>> {
+    let mut parts = name.0.iter().filter_map(|part| part.as_ident());
+    let first = parts.next().ok_or_else(|| SqlError::internal("a column name is empty"))?;
+    let at = offset_of(first.span);
+    let column = named_column(table, &first.value, at)?;
+    let path = parts.map(|part| {
+        Ok(subscripts_of(part)?.map_or_else(|| Step::Field(part.value.clone()), Step::Subscripts))
+    });
+    Ok(Place { column, path: path.collect::<Result<_>>()?, at })
+}
+
+/// Whether a name in SET or a column list means a part of a column.
+pub(super) fn is_part(name: &ObjectName) -> bool {
     name.0.len() > 1
 }
 
 impl Binder<'_> {
-    /// `SET column.field = value`; the column. Several fields of one column make one new row.
-    pub(super) fn set_field<'t>(
+    /// `SET column.field = value`. Several parts of one column make one new value; `in_parts` are the columns that have one.
+    pub(super) fn set_part<'t>(
         &mut self,
         table: &'t TableDescriptor,
-        name: &ObjectName,
-        value: &ast::Expr,
+        (name, value): (&ObjectName, &ast::Expr),
         set: &mut Vec<(i16, Expr)>,
-    ) -> Result<&'t Column> {
-        let Place { column, path } = place_of(table, name)?;
-        let before = set.iter().position(|(number, _)| *number == column.number);
-        let old = match before {
-            Some(at) => set.remove(at).1,
+        in_parts: &mut Vec<&'t Column>,
+    ) -> Result<()> {
+        let place = place_of(table, name)?;
+        let column = place.column;
+        refuse_update(column)?;
+        let old = match set.iter().position(|(number, _)| *number == column.number) {
+            Some(at) if in_parts.iter().any(|known| known.number == column.number) => set.remove(at).1,
+            Some(_) => {
+                let message = format!("multiple assignments to same column \"{}\"", column.name);
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+            }
             None => {
+                in_parts.push(column);
                 let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.number };
                 Expr::new(ExprKind::Column(own), self.base_type(column.ty))
             }
         };
-        // A whole row that was assigned before is no row of fields.
-        if before.is_some() && !matches!(&old.kind, ExprKind::Row(fields) if fields.iter().any(is_kept)) {
-            let message = format!("multiple assignments to same column \"{}\"", column.name);
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
-        let at = offset_of(name.span());
-        let new = self.with_field(old, &column.name, &path, value, Clause::Update, at)?;
-        set.push((column.number, new));
-        Ok(column)
+        let value = self.part_value(Clause::Update, &place, value)?;
+        set.push((column.number, self.changed(Clause::Update, old, place.given(value))?));
+        Ok(())
     }
 
-    /// A row with another value in one field; `at`: where the column is named.
-    fn with_field(
-        &mut self,
-        old: Expr,
-        owner: &str,
-        path: &[&Ident],
-        value: &ast::Expr,
-        clause: Clause,
-        at: Offset,
-    ) -> Result<Expr> {
-        let Some((name, rest)) = path.split_first() else {
-            return Err(SqlError::internal("an assignment to no field"));
+    /// The value for a place, not yet of its type.
+    fn part_value(&mut self, clause: Clause, to: &Place<'_>, value: &ast::Expr) -> Result<Expr> {
+        let message = match to.path.first() {
+            _ if !is_default(value) => return self.expr_in(clause, value),
+            None => return self.assigned_value(clause, value, to.column),
+            Some(Step::Field(_)) => "cannot set a subfield to DEFAULT",
+            Some(Step::Subscripts(_)) => "cannot set an array element to DEFAULT",
         };
+        Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), to.at))
+    }
+
+    /// `with_part` of a column; the subscripts stand in `clause`.
+    fn changed(&mut self, clause: Clause, old: Expr, new: Assigned<'_>) -> Result<Expr> {
+        let (_, nodes) = old.size();
+        if nodes > MOST_NODES {
+            return Err(too_deep());
+        }
+        let around = std::mem::replace(&mut self.clause, clause);
+        let changed = self.with_part(old, new);
+        self.clause = around;
+        changed
+    }
+
+    /// A value with another one in a part of it.
+    pub(super) fn with_part(&mut self, old: Expr, new: Assigned<'_>) -> Result<Expr> {
+        match new.path {
+            [Step::Field(name), path @ ..] => self.with_field(old, name, Assigned { path, ..new }),
+            [Step::Subscripts(chain), path @ ..] => self.with_element(old, chain, Assigned { path, ..new }),
+            [] => Err(SqlError::internal("an assignment to no part")),
+        }
+    }
+
+    fn with_field(&mut self, old: Expr, name: &str, inner: Assigned<'_>) -> Result<Expr> {
+        let (owner, at) = (inner.owner, inner.at);
         let refuse = |state, because: String| {
-            let field = &name.value;
             let message =
-                format!("cannot assign to field \"{field}\" of column \"{owner}\" because {because}");
+                format!("cannot assign to field \"{name}\" of column \"{owner}\" because {because}");
             Err(place(SqlError::new(state, message), at))
         };
         let ty = self.type_label(old.ty.oid);
         let Some(shape) = self.catalog.row_shape(old.ty.oid) else {
             return refuse(SqlState::DATATYPE_MISMATCH, format!("its type {ty} is not a composite type"));
         };
-        let Some(index) = shape.names.iter().position(|known| *known == name.value) else {
+        let Some(index) = shape.names.iter().position(|known| known == name) else {
             let because = format!("there is no such column in data type {ty}");
             return refuse(SqlState::UNDEFINED_COLUMN, because);
         };
@@ -99,22 +152,18 @@ impl Binder<'_> {
                 (1..).zip(&shape.fields).map(field).collect()
             }
         };
-        fields[index] = match rest {
-            [] => self.field_value(value, &name.value, shape.fields[index].ty, clause)?,
-            _ => self.with_field(fields[index].clone(), &name.value, rest, value, clause, at)?,
+        let declared = shape.fields[index].ty;
+        fields[index] = match inner.path {
+            [] => self.field_value(inner.value, name, declared)?,
+            _ => {
+                let changed = self.with_part(fields[index].clone(), Assigned { owner: name, ..inner })?;
+                self.in_domain(changed, declared)
+            }
         };
         Ok(Expr::new(ExprKind::Row(fields), TypeRef { typmod: shape.modifier(), ..old.ty }))
     }
 
-    fn field_value(&mut self, value: &ast::Expr, name: &str, ty: TypeRef, clause: Clause) -> Result<Expr> {
-        if is_default(value) {
-            let message = "cannot set a subfield to DEFAULT";
-            return Err(place(
-                SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message),
-                offset_of(value.span()),
-            ));
-        }
-        let value = self.expr_in(clause, value)?;
+    fn field_value(&mut self, value: Expr, name: &str, ty: TypeRef) -> Result<Expr> {
         let (from, to) = (value.ty.oid, self.base_type(ty).oid);
         if self.can_coerce(from, to, CastContext::Assignment) {
             return self.assign(value, ty, Some(name));
@@ -126,62 +175,104 @@ impl Binder<'_> {
         Err(place(error, value.at))
     }
 
-    /// The rows of an INSERT that names fields.
-    pub(super) fn insert_fields(
+    /// The rows of an INSERT that names parts.
+    pub(super) fn insert_parts(
         &mut self,
         table: &TableDescriptor,
         names: &[ObjectName],
         query: &ast::Query,
     ) -> Result<(Vec<i16>, InsertSource)> {
-        let Some(values) = only_values(query) else {
-            return Err(SqlError::not_built("INSERT of a query into fields of columns"));
-        };
         let places = names.iter().map(|name| place_of(table, name)).collect::<Result<Vec<_>>>()?;
-        let offsets: Vec<Offset> = names.iter().map(|name| offset_of(name.span())).collect();
-        let mut columns: Vec<&Column> = vec![];
-        for place in &places {
-            if !columns.iter().any(|known| known.number == place.column.number) {
-                columns.push(place.column);
-            }
-        }
+        let columns = columns_of(&places)?;
+        let numbers = columns.iter().map(|column| column.number).collect();
+        let Some(values) = only_values(query) else {
+            self.push_level();
+            let row = self.row_of_source(query).and_then(|row| self.assembled(&places, &columns, row));
+            let around = self.pop_level();
+            let target = |(expr, column): (Expr, &&Column)| Target {
+                expr,
+                name: column.name.clone(),
+                origin: None,
+                junk: false,
+            };
+            let targets = row?.into_iter().zip(&columns).map(target).collect();
+            return Ok((numbers, InsertSource::Query(Box::new(Query { targets, ..around }))));
+        };
+        let offsets: Vec<Offset> = places.iter().map(|place| place.at).collect();
         let mut rows = Vec::with_capacity(values.rows.len());
         for row in &values.rows {
             check_width(row.content.len(), places.len(), &offsets, None)?;
-            let value = |column: &&Column| {
-                let mut new: Option<Expr> = None;
-                for (place, tree) in places.iter().zip(&row.content) {
-                    if place.column.number != column.number {
-                        continue;
-                    }
-                    new = Some(match (&place.path[..], new) {
-                        ([], None) => self.assigned_value(Clause::Values, tree, column)?,
-                        ([], Some(_)) => return Err(twice(&column.name)),
-                        (path, old) => {
-                            let null = || Expr::constant(Datum::Null, self.base_type(column.ty));
-                            let old = old.unwrap_or_else(null);
-                            self.with_field(old, &column.name, path, tree, Clause::Values, None)?
-                        }
-                    });
-                }
-                let new = new.ok_or_else(|| SqlError::internal("a column without a value"))?;
-                self.put_together(new, column)
-            };
-            rows.push(columns.iter().map(value).collect::<Result<Vec<_>>>()?);
+            let values = places
+                .iter()
+                .zip(&row.content)
+                .map(|(place, tree)| self.part_value(Clause::Values, place, tree));
+            let values = values.collect::<Result<Vec<_>>>()?;
+            rows.push(self.assembled(&places, &columns, values)?);
         }
-        Ok((columns.iter().map(|column| column.number).collect(), InsertSource::Values(rows)))
+        Ok((numbers, InsertSource::Values(rows)))
+    }
+
+    /// Makes a query the FROM of the level in hand; its columns. A string among them stays of unknown type.
+    fn row_of_source(&mut self, source: &ast::Query) -> Result<Vec<Expr>> {
+        let mut query = self.query(source)?;
+        let untyped = |value: &Expr| value.ty.oid == Oid::UNKNOWN && matches!(value.kind, ExprKind::Const(_));
+        let shown = query.targets.iter().filter(|target| !target.junk);
+        let literals: Vec<Option<Expr>> =
+            shown.map(|target| untyped(&target.expr).then(|| target.expr.clone())).collect();
+        self.finish_unknown_targets(&mut query);
+        let columns = output_columns(&query);
+        let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
+        let range =
+            self.add_range(FromEntry { kind, alias: "*SELECT*".to_owned(), columns: columns.clone() }, None);
+        self.level().query.from.push(FromItem::Range(range));
+        let values = columns.iter().zip(literals).map(|(column, literal)| {
+            let own = ColumnRef { levels_up: 0, range, column: column.number };
+            literal.unwrap_or_else(|| Expr::new(ExprKind::Column(own), column.ty))
+        });
+        Ok(values.collect())
+    }
+
+    /// The values of the columns, from one for each place.
+    fn assembled(
+        &mut self,
+        places: &[Place<'_>],
+        columns: &[&Column],
+        values: Vec<Expr>,
+    ) -> Result<Vec<Expr>> {
+        let offsets: Vec<Offset> = places.iter().map(|place| place.at).collect();
+        check_width(values.len(), places.len(), &offsets, None)?;
+        let mut row: Vec<Expr> =
+            columns.iter().map(|column| Expr::constant(Datum::Null, self.base_type(column.ty))).collect();
+        let mut in_parts = vec![false; columns.len()];
+        for (place, value) in places.iter().zip(values) {
+            let at =
+                columns.iter().position(|column| column.number == place.column.number).unwrap_or_default();
+            in_parts[at] = !place.path.is_empty();
+            row[at] = match in_parts[at] {
+                true => self.changed(Clause::Values, row[at].clone(), place.given(value))?,
+                false => self.assign(value, place.column.ty, Some(&place.column.name))?,
+            };
+        }
+        let whole = |((value, column), in_parts): ((Expr, &&Column), bool)| match in_parts {
+            true => self.put_together(value, column),
+            false => Ok(value),
+        };
+        row.into_iter().zip(columns).zip(in_parts).map(whole).collect()
     }
 }
 
-fn twice(column: &str) -> SqlError {
-    let message = format!("column \"{column}\" specified more than once");
-    SqlError::new(SqlState::DUPLICATE_COLUMN, message)
-}
-
-/// A field that an assignment to another one has left as it was.
-fn is_kept(field: &Expr) -> bool {
-    match &field.kind {
-        ExprKind::Field { arg, .. } => matches!(&arg.kind, ExprKind::Column(_)) || is_kept(arg),
-        ExprKind::Row(fields) => fields.iter().any(is_kept),
-        _ => false,
+/// Each column once: 42701 for one that is named as a whole and again.
+fn columns_of<'t>(places: &[Place<'t>]) -> Result<Vec<&'t Column>> {
+    let mut columns = vec![];
+    for (at, named) in places.iter().enumerate() {
+        match places[..at].iter().find(|before| before.column.number == named.column.number) {
+            None => columns.push(named.column),
+            Some(before) if before.path.is_empty() || named.path.is_empty() => {
+                let message = format!("column \"{}\" specified more than once", named.column.name);
+                return Err(place(SqlError::new(SqlState::DUPLICATE_COLUMN, message), named.at));
+            }
+            Some(_) => {}
+        }
     }
+    Ok(columns)
 }

@@ -92,6 +92,7 @@ pub(super) async fn add(
         initially_deferred: deferral == Deferral::Initially,
         ..Default::default()
     };
+    refuse_generated(&table, &new)?;
     table.foreign_keys.push(new.clone());
     change::replace(cx, Descriptor::Table(table)).await?;
     let mut all = vec![(oid, new.clone())];
@@ -100,6 +101,26 @@ pub(super) async fn add(
     let parent = current(cx, parent.oid)?;
     partitioned::write_again(cx, &parent).await?;
     if not_valid { Ok(()) } else { partitioned::validate_all(cx, all).await }
+}
+
+/// 42601 for an action that would assign to a generated column.
+fn refuse_generated(table: &TableDescriptor, key: &ForeignKey) -> Result<()> {
+    use ReferentialAction::{Cascade, SetDefault, SetNull};
+    let clause = match (key.on_update, key.on_delete) {
+        _ if key
+            .columns
+            .iter()
+            .filter_map(|number| table.column(*number))
+            .all(|it| it.generated.is_none()) =>
+        {
+            return Ok(());
+        }
+        (Cascade | SetNull | SetDefault, _) => "ON UPDATE",
+        (_, SetNull | SetDefault) => "ON DELETE",
+        _ => return Ok(()),
+    };
+    let message = format!("invalid {clause} action for foreign key constraint containing generated column");
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
 }
 
 /// 42809 for ONLY and NOT VALID.

@@ -126,6 +126,11 @@ fn refuse_tables(create: &CreateTrigger) -> Result<()> {
     Ok(())
 }
 
+/// Whether a column, or the whole row, has a value that is computed only after the triggers BEFORE.
+fn reads_generated(table: &TableDescriptor, number: i16) -> bool {
+    table.live_columns().any(|column| column.generated.is_some() && (number == 0 || column.number == number))
+}
+
 /// Whether a WHEN can be answered for every change that the trigger runs at.
 fn check_condition(
     trigger: &Trigger,
@@ -149,6 +154,11 @@ fn check_condition(
                 }
                 FromIndex(1) if column.column < 0 && trigger.timing == TriggerTiming::Before => {
                     "BEFORE trigger's WHEN condition cannot reference NEW system columns"
+                }
+                FromIndex(1)
+                    if trigger.timing == TriggerTiming::Before && reads_generated(table, column.column) =>
+                {
+                    "BEFORE trigger's WHEN condition cannot reference NEW generated columns"
                 }
                 _ => return,
             };

@@ -514,9 +514,7 @@ impl RowCompiler<'_> {
             .map(|column| {
                 let input = given.iter().position(|number| *number == column.number);
                 let source = match input {
-                    Some(i) if !(overriding == Some(Overriding::User) && column.identity.is_some()) => {
-                        ColumnSource::Input(i)
-                    }
+                    Some(i) if !is_overridden(column, overriding) => ColumnSource::Input(i),
                     _ => self.default_source(column)?,
                 };
                 Ok((position(column), source))
@@ -537,6 +535,9 @@ impl RowCompiler<'_> {
             .zip(given)
             .map(|(expr, number)| {
                 let column = self.column(*number)?;
+                if is_overridden(column, overriding) {
+                    return constant_null(column.ty).map(ColumnSource::Expr);
+                }
                 if matches!(expr.kind, ExprKind::Default) {
                     return match column.generated {
                         Some(_) => Ok(ColumnSource::Expr(constant_null(column.ty)?)),
@@ -655,4 +656,9 @@ impl ModifyPlan {
             ModifyAction::Merge { .. } => format!("MERGE {rows}"),
         }
     }
+}
+
+/// OVERRIDING USER VALUE: an identity column counts, whatever the statement gives it.
+fn is_overridden(column: &Column, overriding: Option<Overriding>) -> bool {
+    overriding == Some(Overriding::User) && column.identity.is_some()
 }

@@ -1,47 +1,30 @@
-//! `SET a[1] = value`: the crate knows whole columns there. It reads `a = ⟨element⟩(a[1], value)`.
+//! Subscripts in what SET and INSERT assign to: the crate knows names with dots there. Subscripts become one more part of
+//! the name, a mark with their text: `a[1][2].b` is read as `a.⟨[1][2]⟩.b`.
 
+use super::lexer::{end_of, offset_of};
 use super::rewrite::{is_paren, mark, mark_of, word_at};
-use sqlparser::ast::{AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments};
+use sql_types::{Result, SqlError};
+use sqlparser::ast::{AccessExpr, Expr, Ident};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-const ELEMENT: &str = "element";
-
-/// The subscripts and the value of an assignment to an element.
-pub fn element_of(value: &Expr) -> Option<(&[AccessExpr], &Expr)> {
-    let Expr::Function(call) = value else { return None };
-    let name = call.name.0.first()?.as_ident()?;
-    let FunctionArguments::List(list) = &call.args else { return None };
-    match (mark_of(name)?, &list.args[..]) {
-        (ELEMENT, [target, value]) => match plain(target)? {
-            Expr::CompoundFieldAccess { access_chain, .. } => Some((access_chain, plain(value)?)),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
-fn plain(arg: &FunctionArg) -> Option<&Expr> {
-    match arg {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(arg)) => Some(arg),
-        _ => None,
+/// The subscripts that a part of such a name stands for; `None`: it is a field.
+pub fn subscripts_of(part: &Ident) -> Result<Option<Vec<AccessExpr>>> {
+    let Some(written) = mark_of(part) else { return Ok(None) };
+    // They keep their place in the statement, behind a name of one letter.
+    let before = " ".repeat(offset_of(part.span).unwrap_or_default().saturating_sub(1));
+    match super::expression(&format!("{before}a{written}"))? {
+        Expr::CompoundFieldAccess { access_chain, .. } => Ok(Some(access_chain)),
+        _ => Err(SqlError::internal("subscripts that are none")),
     }
 }
 
 /// Rewrites the assignments that begin at `at`.
-pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
+pub(super) fn rewrite(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
     loop {
-        let mut end = end_of_value(tokens, at);
-        if let Some(equals) = subscripts_end(tokens, at) {
-            let span = tokens[at].span;
-            let token = |token| TokenWithSpan::new(token, span);
-            let target = tokens[at..equals].to_vec();
-            tokens.insert(end, token(Token::RParen));
-            let call = [tokens[equals].clone(), mark(ELEMENT, span), token(Token::LParen)];
-            let call = call.into_iter().chain(target).chain([token(Token::Comma)]);
-            let before = tokens.len();
-            tokens.splice(at + 1..=equals, call);
-            end += 1 + tokens.len() - before;
+        if is_assigned(text, tokens, at) {
+            rewrite_name(text, tokens, at);
         }
+        let end = end_of_value(tokens, at);
         match tokens.get(end).map(|t| &t.token) {
             Some(Token::Comma) => at = end + 1,
             _ => return,
@@ -49,14 +32,55 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
     }
 }
 
-/// The place of `=` behind a name with subscripts.
-fn subscripts_end(tokens: &[TokenWithSpan], at: usize) -> Option<usize> {
-    let token = |at: usize| tokens.get(at).map(|t| &t.token);
-    let mut end = at + 1;
-    if !matches!(token(at), Some(Token::Word(_))) || token(end) != Some(&Token::LBracket) {
-        return None;
+/// Whether `=` follows a name with fields and subscripts: SET may also be the name of a column.
+fn is_assigned(text: &str, tokens: &[TokenWithSpan], mut at: usize) -> bool {
+    loop {
+        at = subscripts_at(text, tokens, at + 1).map_or(at + 1, |(end, _)| end);
+        match tokens.get(at).map(|t| &t.token) {
+            Some(Token::Period) => at += 1,
+            next => return next == Some(&Token::Eq),
+        }
     }
-    while token(end) == Some(&Token::LBracket) {
+}
+
+/// Rewrites the column list of an INSERT whose table is named at `at`.
+pub(super) fn rewrite_columns(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) {
+    while matches!(tokens.get(at + 1).map(|t| &t.token), Some(Token::Period)) {
+        at += 2;
+    }
+    at += if word_at(tokens, at + 1) == "as" { 3 } else { 1 };
+    if !is_paren(tokens, at) || matches!(word_at(tokens, at + 1), "select" | "values" | "with" | "table") {
+        return;
+    }
+    loop {
+        at = rewrite_name(text, tokens, at + 1);
+        if !matches!(tokens.get(at).map(|t| &t.token), Some(Token::Comma)) {
+            return;
+        }
+    }
+}
+
+/// Rewrites a name with fields and subscripts; where it ends.
+fn rewrite_name(text: &str, tokens: &mut Vec<TokenWithSpan>, mut at: usize) -> usize {
+    while matches!(tokens.get(at).map(|t| &t.token), Some(Token::Word(_))) {
+        at += 1;
+        if let Some((end, written)) = subscripts_at(text, tokens, at) {
+            let span = tokens[at].span;
+            tokens.splice(at..end, [TokenWithSpan::new(Token::Period, span), mark(written, span)]);
+            at += 2;
+        }
+        if !matches!(tokens.get(at).map(|t| &t.token), Some(Token::Period)) {
+            break;
+        }
+        at += 1;
+    }
+    at
+}
+
+/// Where the subscripts that begin at `at` end, and their text.
+fn subscripts_at<'t>(text: &'t str, tokens: &[TokenWithSpan], at: usize) -> Option<(usize, &'t str)> {
+    let mut end = at;
+    while matches!(tokens.get(end).map(|t| &t.token), Some(Token::LBracket)) {
         let mut depth = 0_usize;
         let closes = |t: &TokenWithSpan| {
             match t.token {
@@ -68,7 +92,8 @@ fn subscripts_end(tokens: &[TokenWithSpan], at: usize) -> Option<usize> {
         };
         end += tokens[end..].iter().position(closes)? + 1;
     }
-    (token(end) == Some(&Token::Eq)).then_some(end)
+    let last = tokens.get(at..end)?.last()?;
+    Some((end, text.get(offset_of(tokens[at].span)?..end_of(last.span)?)?))
 }
 
 /// Where an assignment ends: at a comma, the next clause, or the end of what stands around it.

@@ -51,7 +51,7 @@ pub mod xml;
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
 pub use definition::Definition;
-pub use element::element_of;
+pub use element::subscripts_of;
 pub use errors::too_deep;
 pub use identity::sequence_name;
 pub use locking::{LockName, read as read_locking};

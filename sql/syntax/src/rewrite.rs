@@ -21,7 +21,7 @@
 //! | `a like all (b)` | `a ~~ all (b)` |
 //! | `'1 day'::interval preceding` | `('1 day'::interval) preceding` |
 //! | `collation for (a)` | `pg_collation_for(a)` |
-//! | `set a[1] = b` | `set a = ⟨element⟩(a[1], b)` |
+//! | `set a[1] = b` | `set a.⟨[1]⟩ = b`; so too in the columns of INSERT |
 //! | `where current of c` | `where ⟨current of c⟩` |
 //! | `fetch first (a + b) rows with ties` | `limit (a + b) fetch first ⟨limit⟩ rows with ties` |
 //! | `merge into t using a join b on x on y` | `merge into t using (a join b on x) on y` |
@@ -149,7 +149,8 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 tokens.remove(i + 1);
             }
             ("merge", "into", _) if is_query => enclose_source(&mut tokens, i),
-            ("set", _, _) if is_query => element::rewrite(&mut tokens, i + 1),
+            ("set", _, _) if is_query => element::rewrite(text, &mut tokens, i + 1),
+            ("insert", "into", _) if is_query => element::rewrite_columns(text, &mut tokens, i + 2),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
             ("for", "no" | "key" | "update" | "share", _) => locking::rewrite(&mut tokens, i),
             ("tablesample", "bernoulli", _) => {

@@ -1,7 +1,9 @@
 //! MERGE: its clauses over the target's row and what the source brings.
 
 use super::by_query::{Elsewhere, expanded, target_query};
-use super::{ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, position, refuse_value};
+use super::{
+    ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, refuse_value,
+};
 use crate::Result;
 use crate::ir::{Expr, ExprKind, MergeAction, MergeClause};
 
@@ -87,8 +89,8 @@ impl RowCompiler<'_> {
                 let sources = live.map(|column| {
                     let input = given.iter().position(|(number, _)| *number == column.number);
                     let source = match input {
-                        Some(at) => ColumnSource::Input(at),
-                        None => self.default_source(column)?,
+                        Some(at) if !is_overridden(column, *overriding) => ColumnSource::Input(at),
+                        _ => self.default_source(column)?,
                     };
                     Ok((position(column), source))
                 });

@@ -122,12 +122,13 @@ fn rename(c: &mut Cursor<'_>) -> Result<AlterAction> {
         c.expect(&["to"])?;
         return Ok(AlterAction::RenameConstraint { name, to: c.ident()? });
     }
-    if c.take(&["value"]) {
+    // A column may be called so.
+    if c.word_at(1) != Some("to") && c.take(&["value"]) {
         let label = c.string()?;
         c.expect(&["to"])?;
         return Ok(AlterAction::RenameValue { label, to: c.string()? });
     }
-    if !c.take(&["column"]) {
+    if !c.take(&["column"]) && c.word_at(1) != Some("to") {
         c.take(&["attribute"]);
     }
     let name = c.ident()?;
