@@ -12,7 +12,7 @@ pub(super) use columns::ColumnNames;
 
 use super::expression::{Printer, Scope, Style};
 use crate::Oid;
-use crate::bind::{Names, function_shown, without_collation};
+use crate::bind::{Names, function_shown, system_column_name, without_collation};
 use crate::catalog::StoredRelation;
 use crate::ir::{
     Aggregate, ColumnRef, Cte, CteBody, Distinct, Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode,
@@ -128,13 +128,14 @@ impl<'a> Printer<'a> {
             Some(Scope::Table(table, prefix)) => {
                 // In a subquery the name alone could mean one of its own columns.
                 let prefix = prefix.or((self.scopes.len() > 1).then_some(&table.name[..]));
-                let Some(found) = table.column(column.column) else {
+                let own = table.column(column.column).map(|found| found.name.as_str());
+                let Some(found) = own.or(system_column_name(column.column)) else {
                     return match prefix {
                         Some(prefix) if column.column == 0 => format!("{}.*", quote_identifier(prefix)),
                         _ => quote_identifier(&table.name),
                     };
                 };
-                let name = quote_identifier(&found.name);
+                let name = quote_identifier(found);
                 prefix.map_or_else(|| name.clone(), |prefix| format!("{}.{name}", quote_identifier(prefix)))
             }
             Some(Scope::Query(query, names, columns)) => {
@@ -149,11 +150,7 @@ impl<'a> Printer<'a> {
                 match shown {
                     Some(column) => format!("{name}.{}", quote_identifier(column)),
                     None if column.column == 0 => format!("{name}.*"),
-                    None => {
-                        let system = ["ctid", "xmin", "cmin", "xmax", "cmax", "tableoid"];
-                        let at = usize::from(column.column.unsigned_abs()) - 1;
-                        format!("{name}.{}", system.get(at).copied().unwrap_or_default())
-                    }
+                    None => format!("{name}.{}", system_column_name(column.column).unwrap_or_default()),
                 }
             }
             None => String::new(),
