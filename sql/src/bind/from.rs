@@ -79,7 +79,10 @@ impl Binder<'_> {
 
     fn sample(&mut self, item: &FromItem, sample: &ast::TableSample, at: Offset) -> Result<()> {
         let is_table = |level: &super::scope::Level, range: FromIndex| {
-            level.items.iter().any(|item| item.range == range && item.table.is_some())
+            level
+                .items
+                .iter()
+                .any(|item| item.range == range && item.table.is_some() && item.has_system_columns)
         };
         let range = match item {
             FromItem::Range(range) if is_table(self.level(), *range) => *range,
@@ -164,7 +167,9 @@ impl Binder<'_> {
             }
             Descriptor::View(view) => {
                 let (kind, columns) = self.view(&dotted, view, &descriptor)?;
-                self.named_range(FromEntry { kind, alias: shown, columns }, None, alias)
+                // A built-in view has no row type here.
+                let own = self.catalog.get(view.oid).cloned();
+                self.named_range(FromEntry { kind, alias: shown, columns }, own, alias)
             }
             Descriptor::Sequence(sequence) => {
                 let columns = [("last_value", Oid::INT8), ("log_cnt", Oid::INT8), ("is_called", Oid::BOOL)];

@@ -1,12 +1,14 @@
 //! MERGE: the source joined to the target, and what happens to each kind of row.
 
-use super::Binder;
 use super::coerce::place;
 use super::dml::{Parts, check_width, overriding_of};
 use super::scope::Clause;
 use super::updatable::Command;
+use super::{Binder, system_column_name};
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{FromItem, InsertSource, JoinKind, MergeAction, MergeClause, ModifyKind, Offset};
+use crate::ir::{
+    Expr, ExprKind, FromItem, InsertSource, JoinKind, MergeAction, MergeClause, ModifyKind, Offset, TABLE_OID,
+};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::{DEFAULT_VALUES, mark_of};
 use crate::{Result, SqlError, SqlState};
@@ -72,6 +74,7 @@ impl Binder<'_> {
             Some(tree) => Some(self.condition(Clause::MergeWhen, "WHEN", tree)?),
             None => None,
         };
+        condition.iter().try_for_each(refuse_system_columns)?;
         let action = match &clause.action {
             ast::MergeAction::DoNothing { .. } => MergeAction::Nothing,
             ast::MergeAction::Delete { .. } => MergeAction::Delete,
@@ -128,6 +131,22 @@ impl Binder<'_> {
         self.check_generated(table, &columns, &InsertSource::Values(vec![values.clone()]), overriding)?;
         Ok(MergeAction::Insert { columns, values, overriding })
     }
+}
+
+/// Of the system columns a WHEN may read `tableoid` alone.
+fn refuse_system_columns(condition: &Expr) -> Result<()> {
+    let mut found = None;
+    condition.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind
+            && column.column != TABLE_OID
+            && let Some(name) = system_column_name(column.column)
+        {
+            found.get_or_insert((name, e.at));
+        }
+    });
+    let Some((name, at)) = found else { return Ok(()) };
+    let message = format!("cannot use system column \"{name}\" in MERGE WHEN condition");
+    Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at))
 }
 
 /// A clause without a condition ends the list of its kind.

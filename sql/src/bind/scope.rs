@@ -214,7 +214,8 @@ impl Binder<'_> {
                 ItemColumn { name: c.name.clone(), expr: Expr::new(ExprKind::Column(column), c.ty) }
             })
             .collect();
-        let has_system_columns = table.is_some() || matches!(entry.kind, FromKind::Virtual(_));
+        let has_system_columns = matches!(table.as_deref(), Some(Descriptor::Table(_)))
+            || matches!(entry.kind, FromKind::Virtual(_));
         level.items.push(Item {
             alias: entry.alias.clone(),
             range,

@@ -251,6 +251,10 @@ fn names_and_types(columns: &[&Column]) -> Vec<(String, TypeRef)> {
 /// COPY (query) TO.
 fn plan_query(cx: &PlanContext, query: &Statement) -> Result<Planned> {
     let plan = plan::prepare(cx, query, &[])?;
+    // The client is told before the copy begins.
+    if let PlanKind::Denied(error) = &plan.kind {
+        return Err(error.clone());
+    }
     let Some(output) = &plan.columns else {
         let message = "COPY query must have a RETURNING clause";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
@@ -328,12 +332,6 @@ fn plan_in(
     table: &TableDescriptor,
     chosen: Vec<&Column>,
 ) -> Result<Planned> {
-    if is_subject(&cx.catalog, cx.info.role, table) {
-        bind::refuse_silence(&cx.catalog, &cx.info, cx.info.role, table)?;
-        let message = "COPY FROM not supported with row-level security";
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
-            .with_hint("Use INSERT statements instead."));
-    }
     let modify = Modify {
         table: descriptor.clone(),
         kind: ModifyKind::Insert {
@@ -350,6 +348,12 @@ fn plan_in(
     };
     let bound = Bound::Modify(modify);
     need::check(&cx.catalog, cx.info.role, &bound)?;
+    if is_subject(&cx.catalog, cx.info.role, table) {
+        bind::refuse_silence(&cx.catalog, &cx.info, cx.info.role, table)?;
+        let message = "COPY FROM not supported with row-level security";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+            .with_hint("Use INSERT statements instead."));
+    }
     let Bound::Modify(modify) = &bound else { return Err(SqlError::internal("a change changed")) };
     let (modify, _) = plan::plan_modify(cx, modify, Around::default())?;
     let filter = copy.filter.as_ref().map(|tree| filter_of(cx, tree, statement, table)).transpose()?;

@@ -144,6 +144,7 @@ fn check_condition(
         target.expr.walk(&mut |e| {
             let ExprKind::Column(column) = &e.kind else { return };
             let event = |event| trigger.events.contains(&event);
+            let mut code = SqlState::INVALID_OBJECT_DEFINITION;
             let message = match column.range {
                 _ if !trigger.each_row => "statement trigger's WHEN condition cannot reference column values",
                 FromIndex(0) if event(TriggerEvent::Insert) => {
@@ -153,6 +154,7 @@ fn check_condition(
                     "DELETE trigger's WHEN condition cannot reference NEW values"
                 }
                 FromIndex(1) if column.column < 0 && trigger.timing == TriggerTiming::Before => {
+                    code = SqlState::FEATURE_NOT_SUPPORTED;
                     "BEFORE trigger's WHEN condition cannot reference NEW system columns"
                 }
                 FromIndex(1)
@@ -162,7 +164,7 @@ fn check_condition(
                 }
                 _ => return,
             };
-            let error = SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
+            let error = SqlError::new(code, message);
             fault.get_or_insert(e.at.into_iter().fold(error, SqlError::at));
         });
     }

@@ -25,6 +25,7 @@ use crate::{Oid, Result, privilege};
 use std::collections::BTreeSet;
 
 pub(crate) const PG_ATTRDEF: Oid = Oid(2604);
+pub(crate) const PG_POLICY: Oid = Oid(3256);
 pub(crate) const PG_REWRITE: Oid = Oid(2618);
 
 /// An object: catalog, OID, column or 0.
@@ -96,6 +97,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             }
         }
         of_defaults(table.oid, &table.columns, &mut rows);
+        of_policies(table, &mut rows);
         of_keys(cx, table, &mut rows);
         for check in &table.checks {
             rows.push(row((PG_CONSTRAINT, check.oid, 0), column(0), 'a'));
@@ -247,6 +249,18 @@ fn of_defaults(relation: Oid, columns: &[Column], rows: &mut Vec<Row>) {
     }
 }
 
+/// A policy belongs to its table, and needs the relations that its subqueries read.
+fn of_policies(table: &TableDescriptor, rows: &mut Vec<Row>) {
+    for policy in &table.row_security.policies {
+        let own = (PG_POLICY, policy.oid, 0);
+        rows.push(row(own, (PG_CLASS, table.oid, 0), 'a'));
+        let read = policy.using_relations.iter().chain(&policy.check_relations).map(|relation| relation.oid);
+        rows.extend(
+            BTreeSet::from_iter(read).into_iter().map(|relation| row(own, (PG_CLASS, relation, 0), 'n')),
+        );
+    }
+}
+
 /// The sequence whose next value a default is.
 fn sequence_of(default: &str) -> Option<Oid> {
     let (oid, _) = default.strip_prefix("nextval('")?.split_once('\'')?;
@@ -314,7 +328,8 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
     Some((class, descriptor.oid()))
 }
 
-/// `pg_shdepend`: the roles that own databases and the objects of this one, or stand in their privilege lists.
+/// `pg_shdepend`: the roles that own databases and the objects of this one, or stand in their privilege lists or
+/// policies.
 pub(super) fn on_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = vec![];
     for descriptor in cx.all(Some) {
@@ -324,18 +339,20 @@ pub(super) fn on_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         };
         let listed = owned.acl.into_iter().flatten().flat_map(|item| [item.grantee, item.grantor]);
         let roles = BTreeSet::from_iter(listed.chain([owned.owner]).filter(|role| *role >= Oid::FIRST_USER));
-        rows.extend(roles.into_iter().map(|role| {
-            let kind = letter(if role == owned.owner { 'o' } else { 'a' });
-            vec![
-                oid(descriptor.database()),
-                oid(class),
-                oid(object),
-                Datum::Int4(0),
-                oid(PG_AUTHID),
-                oid(role),
-                kind,
-            ]
-        }));
+        let row = |class: Oid, object: Oid, role: Oid, kind: char| {
+            let database = oid(descriptor.database());
+            vec![database, oid(class), oid(object), Datum::Int4(0), oid(PG_AUTHID), oid(role), letter(kind)]
+        };
+        rows.extend(
+            roles
+                .into_iter()
+                .map(|role| row(class, object, role, if role == owned.owner { 'o' } else { 'a' })),
+        );
+        let Descriptor::Table(table) = descriptor else { continue };
+        for policy in &table.row_security.policies {
+            let roles = BTreeSet::from_iter(policy.roles.iter().filter(|role| **role >= Oid::FIRST_USER));
+            rows.extend(roles.into_iter().map(|role| row(PG_POLICY, policy.oid, *role, 'r')));
+        }
     }
     Ok(rows)
 }

@@ -297,6 +297,16 @@ impl<'a> Printer<'a> {
         }
     }
 
+    /// An item of a list in which `t.*` would be read as several: a cast keeps it one value.
+    pub(super) fn item(&mut self, item: &'a Expr, implicit: bool) {
+        let start = self.out.len();
+        self.expr(item, implicit);
+        if matches!(item.kind, ExprKind::Column(_)) && self.out[start..].ends_with(".*") {
+            let ty = self.names.format_type(item.ty.oid, -1);
+            self.text(&format!("::{ty}"));
+        }
+    }
+
     /// A flat match: every kind of expression stands once. `implicit`: casts that nobody wrote show.
     pub(super) fn expr(&mut self, expr: &'a Expr, implicit: bool) {
         let expr = as_written(expr);
@@ -358,7 +368,14 @@ impl<'a> Printer<'a> {
                     self.out.push_str(&format!("::{ty}"));
                 }
             }
-            ExprKind::Row(items) => self.function("ROW", items),
+            ExprKind::Row(items) => {
+                self.text("ROW(");
+                for (at, item) in items.iter().enumerate() {
+                    self.text(if at > 0 { ", " } else { "" });
+                    self.item(item, true);
+                }
+                self.text(")");
+            }
             ExprKind::RowCompare { op, left, right, .. } => {
                 self.text("(ROW(");
                 self.list(left, true);

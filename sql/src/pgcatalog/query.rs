@@ -269,7 +269,7 @@ impl<'a> Printer<'a> {
         for (at, target) in visible(query).enumerate() {
             self.text(if at > 0 { ", " } else { " " });
             let start = self.out.len();
-            self.expr(&target.expr, true);
+            self.item(&target.expr, true);
             let own = match &target.expr.kind {
                 ExprKind::Column(c) => self.own_name(c),
                 _ => None,
@@ -453,7 +453,7 @@ impl<'a> Printer<'a> {
             self.text(if at > 0 { ", (" } else { "(" });
             for (at, value) in row.iter().enumerate() {
                 self.text(if at > 0 { "," } else { "" });
-                self.expr(value, false);
+                self.item(value, false);
             }
             self.text(")");
         }

@@ -5,7 +5,9 @@ use super::choose::plan_query;
 use super::{Effort, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
-use crate::ir::{Bound, ColumnRef, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, ROW_KEY, Target};
+use crate::ir::{
+    Bound, ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromIndex, FromKind, Query, ROW_KEY, Target,
+};
 use crate::parse::Statement;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -30,7 +32,7 @@ pub fn prepare_cursor(
     } else if let PlanKind::Family(family) = &mut kind {
         family.model.shows_key = true;
     } else {
-        query.targets.extend(tables.iter().map(|(range, _)| row_key(*range)));
+        tables.iter().for_each(|(range, _)| add_key(&mut query, *range));
         kind = plan_query(cx, query)?;
     }
     let (catalog, role) = (cx.catalog.clone(), cx.info.role);
@@ -47,9 +49,18 @@ pub fn prepare_cursor(
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }
 
-fn row_key(range: FromIndex) -> Target {
-    let column = ColumnRef { levels_up: 0, range, column: ROW_KEY };
-    Target::of(Expr::new(ExprKind::Column(column), TypeRef::of(Oid::BYTEA)))
+/// The rows that policies allow hand the key on.
+fn add_key(query: &mut Query, range: FromIndex) {
+    let (entry, ty) = (&mut query.ranges[range.0 as usize], TypeRef::of(Oid::BYTEA));
+    let mut column = ROW_KEY;
+    if let FromKind::Subquery { query: allowed, .. } = &mut entry.kind {
+        add_key(allowed, FromIndex(0));
+        column = allowed.targets.len() as i16;
+        entry.columns.push(FromColumn { name: String::new(), ty, number: column });
+    }
+    query
+        .targets
+        .push(Target::of(Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)));
 }
 
 /// The tables of a query whose rows are theirs: one, or several if it locks them.
@@ -67,6 +78,7 @@ fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
             Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,
         },
+        FromKind::Subquery { query, .. } => Some((FromIndex(at as u32), query.allowed_of()?.oid())),
         _ => None,
     };
     query.ranges.iter().enumerate().filter_map(table).collect()

@@ -582,7 +582,7 @@ impl RowCompiler<'_> {
 
     /// The expression with the columns of the proposed row (range 1) behind the existing row's.
     fn proposed_behind(&self, expr: &Expr) -> Result<Expr> {
-        let mut expr = expr.clone();
+        let mut expr = by_query::with_whole_rows(self.modify, expr)?;
         rewrite::expr(&mut expr, 0, &mut |e, depth| {
             if let ExprKind::Column(c) = &mut e.kind
                 && c.levels_up == depth

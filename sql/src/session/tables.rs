@@ -3,7 +3,7 @@
 use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::exec::access::lock::wait_for_tables;
 use crate::exec::access::{Progress, RowSink, Steps, lock_relation};
 use crate::parse::{Isolation, LockTable};
@@ -110,15 +110,12 @@ impl Session {
             let mut locked = FxHashSet::default();
             // While a table is waited for, its name may go to another, and it may get children.
             loop {
-                let table = self.table_to_lock(name, lock.mode)?;
-                let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
-                let members = if *only { vec![&table] } else { catalog.family(table.oid) };
-                let missing: Vec<&TableDescriptor> =
-                    members.into_iter().filter(|it| locked.insert(it.oid)).collect();
+                let mut missing = self.relations_to_lock(name, *only, lock.mode)?;
+                missing.retain(|it| locked.insert(it.oid));
                 if missing.is_empty() {
                     break;
                 }
-                for member in missing {
+                for member in &missing {
                     self.lock_one(member, lock).await?;
                 }
             }
@@ -139,22 +136,53 @@ impl Session {
         Ok(())
     }
 
-    fn table_to_lock(&mut self, name: &[String], mode: TableMode) -> Result<TableDescriptor> {
+    /// A view stands among them in the shape of a table.
+    fn relations_to_lock(
+        &mut self,
+        name: &[String],
+        only: bool,
+        mode: TableMode,
+    ) -> Result<Vec<TableDescriptor>> {
         if self.sees_newest() {
             self.refresh_catalog()?;
         }
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("the caller made sure")).clone();
         let info = self.info()?;
         let found = run::relation(&catalog, &info, name)?;
+        if !matches!(*found, Descriptor::Table(_) | Descriptor::View(_)) {
+            return Err(cannot_lock(&found));
+        }
+        require_lock(&catalog, info.role, &found, mode)?;
         match &*found {
-            Descriptor::Table(table) => {
-                require_lock(&catalog, info.role, &found, mode)?;
-                Ok(table.clone())
-            }
-            Descriptor::View(_) => Err(SqlError::not_built("LOCK TABLE of a view")),
-            other => Err(cannot_lock(other)),
+            Descriptor::View(view) => beneath(&catalog, info.role, view, mode),
+            Descriptor::Table(table) if only => Ok(vec![table.clone()]),
+            table => Ok(catalog.family(table.oid()).into_iter().cloned().collect()),
         }
     }
+}
+
+/// A view, and the views and tables that it reads, however deep. Each needs the privilege of the view that names it.
+fn beneath(
+    catalog: &CatalogSnapshot,
+    caller: Oid,
+    view: &ViewDescriptor,
+    mode: TableMode,
+) -> Result<Vec<TableDescriptor>> {
+    let (mut all, mut open, mut seen) = (vec![], vec![view], FxHashSet::default());
+    while let Some(view) = open.pop() {
+        all.push(view.as_table());
+        for relation in view.query.relations.iter().filter_map(|relation| catalog.get(relation.oid)) {
+            match &**relation {
+                Descriptor::View(inner) => open.extend(seen.insert(inner.oid).then_some(inner)),
+                Descriptor::Table(table) if table.materialized.is_none() => {
+                    all.extend(catalog.family(table.oid).into_iter().cloned());
+                }
+                _ => continue,
+            }
+            require_lock(catalog, view.acts_as(caller), relation, mode)?;
+        }
+    }
+    Ok(all)
 }
 
 /// 42501 for a role that has none of the privileges that a mode is for.

@@ -11,15 +11,13 @@ use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{
     PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE,
 };
-use crate::pgcatalog::depend::{PG_ATTRDEF, PG_REWRITE};
+use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE};
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::types::{Datum, TypeLookup};
-
-const PG_POLICY: Oid = Oid(3256);
 
 pub(super) const TABLE: Table = &[
     ("pg_describe_object", |cx, args| {

@@ -323,7 +323,15 @@ fn is_compared_row(tokens: &[TokenWithSpan], star: usize) -> bool {
         word_at(tokens, star + 1) == "is"
             || matches!(
                 next,
-                Some(Token::Eq | Token::Neq | Token::Lt | Token::Gt | Token::LtEq | Token::GtEq)
+                Some(
+                    Token::Eq
+                        | Token::Neq
+                        | Token::Lt
+                        | Token::Gt
+                        | Token::LtEq
+                        | Token::GtEq
+                        | Token::DoubleColon
+                )
             )
     };
     named && compared()

@@ -243,18 +243,23 @@ impl Naming<'_> {
 
     /// Gives each column of a range the name that it wishes for, if that is free. With each comes the name that it has
     /// without a list.
-    fn settle(&mut self, range: FromIndex, wishes: Vec<(Shown, String)>, above: &[String]) -> Vec<Shown> {
+    fn settle(&mut self, range: FromIndex, mut wishes: Vec<(Shown, String)>, above: &[String]) -> Vec<Shown> {
         let given = wishes.iter().filter_map(|(column, _)| self.done.names.get(&column.key?));
         let mut taken: FxHashSet<String> = given.chain(above).cloned().collect();
-        let (mut shown, mut differs) = (vec![], false);
-        for (Shown { key, name }, unlisted) in wishes {
-            let given = key.and_then(|key| self.done.names.get(&key).cloned());
-            let name = given.unwrap_or_else(|| self.free(&name, &|name| taken.contains(name)));
-            differs |= name != unlisted;
-            taken.insert(name.clone());
-            self.done.names.extend(key.map(|key| (key, name.clone())));
-            shown.push(Shown { key, name });
+        let mut differs = false;
+        // Those that the query may name choose first.
+        for is_new in [false, true] {
+            for (Shown { key, name }, unlisted) in
+                wishes.iter_mut().filter(|(it, _)| it.key.is_none() == is_new)
+            {
+                let given = key.and_then(|key| self.done.names.get(&key).cloned());
+                *name = given.unwrap_or_else(|| self.free(name, &|name| taken.contains(name)));
+                differs |= name != unlisted;
+                taken.insert(name.clone());
+                self.done.names.extend(key.map(|key| (key, name.clone())));
+            }
         }
+        let shown: Vec<Shown> = wishes.into_iter().map(|(column, _)| column).collect();
         if differs {
             self.done.lists.insert(range, shown.iter().map(|column| column.name.clone()).collect());
         }

@@ -149,6 +149,14 @@ pub(super) fn is_system(column: &Expr, number: i16) -> bool {
     matches!(&column.kind, ExprKind::Column(c) if (c.range, c.column) == (TARGET, number))
 }
 
+/// An expression of an INSERT with the columns of whole rows written out.
+pub(super) fn with_whole_rows(modify: &Modify, expr: &Expr) -> Result<Expr> {
+    let (ranges, targets) = (modify.query.ranges.clone(), vec![Target::of(expr.clone())]);
+    let mut query = Query { ranges, targets, ..Query::default() };
+    expand_ranges(&mut query)?;
+    Ok(query.targets.swap_remove(0).expr)
+}
+
 /// Expressions of a modification with whole rows and joins' columns written out.
 pub(super) fn expanded(modify: &Modify, exprs: Vec<Expr>) -> Result<Vec<Expr>> {
     let mut query = Query {

@@ -5,8 +5,9 @@ use super::{ModifyPlan, TriggerPlan};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
-use crate::ir::{FromIndex, Query};
+use crate::ir::{ExprKind, FromIndex, Query, TABLE_OID, rewrite};
 use crate::plan::table_read::slot_of;
+use crate::types::Datum;
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, bind, parse};
 use std::sync::Arc;
@@ -41,6 +42,16 @@ pub(crate) fn plans(
 /// `query` comes from `bind::trigger_condition`.
 pub(crate) fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> {
     expand_ranges(&mut query)?;
+    rewrite::query(&mut query, 0, &mut |e, _| {
+        match e.kind {
+            ExprKind::Column(c) if c.column == TABLE_OID => e.kind = ExprKind::Const(Datum::Oid(table.oid)),
+            ExprKind::Column(c) if c.column < 0 => {
+                return Err(SqlError::not_built("this system column in the condition of a trigger"));
+            }
+            _ => {}
+        }
+        Ok(())
+    })?;
     let width = table.columns.len();
     let only = query.targets.first().ok_or_else(|| SqlError::internal("a condition went away"))?;
     let slot = |range, column| slot_of(column, FromIndex(range), width);
