@@ -10,7 +10,7 @@
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
-//! - `select`, `with`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
+//! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
 //!   fields; `security` and `allowed`: policies.
 //!
@@ -57,6 +57,7 @@ mod suggest;
 mod support;
 mod table_function;
 mod through;
+mod traversal;
 mod typename;
 mod updatable;
 mod user_call;

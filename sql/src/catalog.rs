@@ -266,7 +266,9 @@ impl CatalogSnapshot {
     /// The type whose operator classes serve a type: enums share one, rows another, arrays a third.
     pub(crate) fn class_type(&self, ty: Oid) -> Oid {
         let base = self.base_type(TypeRef::of(ty)).oid;
-        if Registry::get().type_by_oid(base).is_some() {
+        if base == Oid::RECORD_ARRAY {
+            Oid::ANYARRAY
+        } else if Registry::get().type_by_oid(base).is_some() {
             base
         } else if let Some(row) = RangeRow::of_user(base) {
             if row.range == base { Oid::ANYRANGE } else { Oid::ANYMULTIRANGE }

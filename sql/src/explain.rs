@@ -2,8 +2,9 @@
 //!
 //! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with `family`,
 //! `exec::batch::explain` for the rest. `text` and `document` print it, `run` answers the statement, and with
-//! ANALYZE runs the plan first.
+//! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
 
+mod creation;
 mod document;
 mod family;
 mod nested;

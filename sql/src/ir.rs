@@ -447,6 +447,39 @@ pub struct Cte {
     /// Some(false): NOT MATERIALIZED.
     pub materialized: Option<bool>,
     pub columns: Vec<(String, TypeRef)>,
+    /// SEARCH and CYCLE. Only in trees that are bound to be shown: in others the body computes their columns.
+    pub traversal: Traversal,
+}
+
+/// The clauses that add columns to a recursive query. Columns are places in the query's own, from 0.
+#[derive(Clone, Debug, Default)]
+pub struct Traversal {
+    pub search: Option<SearchClause>,
+    pub cycle: Option<Box<CycleClause>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct SearchClause {
+    pub order: crate::parse::traversal::SearchOrder,
+    pub by: Vec<usize>,
+    pub sequence: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct CycleClause {
+    pub by: Vec<usize>,
+    pub mark: String,
+    /// The mark of a row that closes a cycle, and that of all others.
+    pub closed: Expr,
+    pub open: Expr,
+    pub path: String,
+}
+
+impl Traversal {
+    /// How many columns it adds.
+    pub fn width(&self) -> usize {
+        usize::from(self.search.is_some()) + 2 * usize::from(self.cycle.is_some())
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -144,6 +144,7 @@ impl Settings {
         // Without a value of its own the session follows the defaults again.
         let follows = value.is_none();
         let value = match value {
+            Some(text) if definition.name == "DateStyle" => check::date_style(text, self.value(id))?,
             Some(text) => check::accept(definition, text)?,
             None => self.base_value(id).to_owned(),
         };

@@ -1,7 +1,7 @@
 //! `to_char` and its way back: PostgreSQL's templates for dates, times and numbers.
 //!
 //! - `pattern`: a template's text as nodes.
-//! - `datetime`: dates, times and intervals out. `parse`: dates and times in.
+//! - `datetime`: dates, times and intervals out. `parse`: dates and times in; `standard`: strictly, for jsonpath.
 //! - `number`: numbers out. `number_in`: numbers in.
 //!
 //! Names of months and days are English: the locale is always C.
@@ -11,6 +11,9 @@ mod number;
 mod number_in;
 mod parse;
 mod pattern;
+mod standard;
+
+pub(crate) use standard::{Moment, Template};
 
 use super::Table;
 

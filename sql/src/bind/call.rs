@@ -116,6 +116,7 @@ impl Binder<'_> {
         let kind = match name {
             "coalesce" => {
                 let args = self.arguments(call)?.values;
+                super::expr::refuse_sets(&args, "COALESCE")?;
                 let (args, ty) = self.unify(args, "COALESCE")?;
                 return Ok(Some(Expr::new(ExprKind::Coalesce(args), ty).with_at(at)));
             }

@@ -29,6 +29,10 @@ impl Binder<'_> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
         self.push_level();
         let outcome = match with {
+            Some(with) if with.recursive && matches!(tree, Statement::Merge(_)) => Err(SqlError::new(
+                SqlState::SYNTAX_ERROR,
+                "WITH RECURSIVE is not supported for MERGE statement",
+            )),
             Some(with) => self.with(with),
             None => Ok(()),
         };

@@ -343,12 +343,25 @@ impl Binder<'_> {
             let bound = self.expr(otherwise)?;
             results.insert(0, bound);
         }
+        refuse_sets(operand.iter().chain(&whens).chain(&results), "CASE")?;
         let (mut results, ty) = self.unify(results, "CASE")?;
         let otherwise = if has_else { Some(Box::new(results.remove(0))) } else { None };
         let arms = whens.into_iter().zip(results).collect();
         let kind = ExprKind::Case { operand: operand.map(Box::new), arms, otherwise };
         Ok(Expr::new(kind, ty).with_at(at))
     }
+}
+
+/// 0A000 for a function that returns a set where a condition decides whether it is called.
+pub(super) fn refuse_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: &str) -> Result<()> {
+    let is_set = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
+    let Some(set) = values.into_iter().find_map(|value| super::walk::find(value, &is_set)) else {
+        return Ok(());
+    };
+    let message = format!("set-returning functions are not allowed in {form}");
+    let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+        .with_hint("You might be able to move the set-returning function into a LATERAL FROM item.");
+    Err(place(error, set.at))
 }
 
 /// The last place of a word before `at`.

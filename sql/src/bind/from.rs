@@ -3,7 +3,7 @@
 use super::Binder;
 use super::allowed::add_sample;
 use super::coerce::place;
-use super::scope::{Clause, CteMeaning, Item, ItemColumn};
+use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::stored::Naming;
 use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
@@ -210,44 +210,6 @@ impl Binder<'_> {
             .with_hint("Use the REFRESH MATERIALIZED VIEW command."))
     }
 
-    /// The CTE of that name, nearest first.
-    fn cte_range(&self, name: &str, at: Offset) -> Result<Option<(FromKind, Vec<FromColumn>)>> {
-        let levels = self.levels.iter().rev().enumerate();
-        let mut found = levels
-            .filter_map(|(up, level)| Some((up as u16, level.ctes.iter().rev().find(|c| c.name == name)?)));
-        let Some((levels_up, cte)) = found.next() else { return Ok(None) };
-        let index = cte.index;
-        let refuse = |state, message: String| Err(place(SqlError::new(state, message), at));
-        let misplaced = |place: &str| {
-            let message = format!("recursive reference to query \"{name}\" must not appear {place}");
-            refuse(SqlState::INVALID_RECURSION, message)
-        };
-        let kind = match cte.meaning {
-            CteMeaning::Rows => FromKind::Cte { levels_up, index },
-            CteMeaning::Working => {
-                if let Some(place) = self.working_in {
-                    return misplaced(&format!("within {place}"));
-                }
-                if cte.references.replace(1) > 0 {
-                    return misplaced("more than once");
-                }
-                FromKind::WorkTable { levels_up, index }
-            }
-            CteMeaning::TooEarly => return misplaced("within its non-recursive term"),
-            CteMeaning::NotRecursive => {
-                let message = format!(
-                    "recursive query \"{name}\" does not have the form non-recursive-term UNION [ALL] recursive-term"
-                );
-                return refuse(SqlState::INVALID_RECURSION, message);
-            }
-            CteMeaning::Nothing => {
-                let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
-                return refuse(SqlState::FEATURE_NOT_SUPPORTED, message);
-            }
-        };
-        Ok(Some((kind, numbered(&cte.columns))))
-    }
-
     /// Binds a part of the query where a recursive reference may not stand.
     pub(super) fn not_working_in<T>(
         &mut self,
@@ -271,11 +233,17 @@ impl Binder<'_> {
         if let Some(alias) = alias {
             rename_columns(&mut entry, alias)?;
         }
-        if !entry.alias.is_empty() && self.level().items.iter().any(|i| i.named && i.alias == entry.alias) {
-            let message = format!("table name \"{}\" specified more than once", entry.alias);
+        self.refuse_second(&entry.alias)?;
+        Ok(FromItem::Range(self.add_range(entry, table)))
+    }
+
+    /// 42712 for a name that an item of FROM has already.
+    fn refuse_second(&mut self, alias: &str) -> Result<()> {
+        if !alias.is_empty() && self.level().items.iter().any(|i| i.named && i.alias == alias) {
+            let message = format!("table name \"{alias}\" specified more than once");
             return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
         }
-        Ok(FromItem::Range(self.add_range(entry, table)))
+        Ok(())
     }
 
     fn derived(
@@ -330,6 +298,9 @@ impl Binder<'_> {
             join.join_operator,
             JoinOperator::Right(_) | JoinOperator::RightOuter(_) | JoinOperator::FullOuter(_)
         );
+        if apart {
+            self.refuse_working_table(start)?;
+        }
         let hidden = if apart { self.hide_items(start) } else { Vec::new() };
         hidden.iter().for_each(|i| self.level().items[*i].wrong_join = true);
         let right = match nullable {
@@ -374,6 +345,7 @@ impl Binder<'_> {
                     idents.iter().map(|i| (i.value.clone(), offset_of(i.span))).collect();
                 let merged = self.merge_columns(kind, start, middle, &names)?;
                 if let Some(alias) = alias {
+                    self.refuse_second(alias)?;
                     self.name_merged(alias, names.len());
                 }
                 merged
@@ -510,6 +482,13 @@ impl Binder<'_> {
         for item in items {
             item.columns_visible = false;
             item.named = false;
+        }
+        if alias.columns.len() > columns.len() {
+            let (name, have, named) = (&alias.name.value, columns.len(), alias.columns.len());
+            let message = format!(
+                "join expression \"{name}\" has {have} columns available but {named} columns specified"
+            );
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
         }
         for (column, name) in columns.iter_mut().zip(&alias.columns) {
             column.name.clone_from(&name.name.value);

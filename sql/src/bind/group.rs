@@ -108,6 +108,10 @@ impl Binder<'_> {
     fn group_keys(&mut self, keys: &[ast::Expr]) -> Result<Vec<u32>> {
         let mut positions = Vec::with_capacity(keys.len());
         for key in keys {
+            if let Some(list) = enclosed_keys(key) {
+                positions.extend(self.group_keys(list)?);
+                continue;
+            }
             let expr = match self.output(key, "GROUP BY", false)? {
                 Some(expr) => expr,
                 None => {
@@ -118,6 +122,10 @@ impl Binder<'_> {
             if let Some(found) = find(&expr, &|e| matches!(e.kind, ExprKind::Aggregate(_))) {
                 let message = "aggregate functions are not allowed in GROUP BY";
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), found.at));
+            }
+            if let Some(found) = find(&expr, &|e| matches!(e.kind, ExprKind::Window(_))) {
+                let message = "window functions are not allowed in GROUP BY";
+                return Err(place(SqlError::new(SqlState::WINDOWING_ERROR, message), found.at));
             }
             let groups = &mut self.level().query.group_by;
             let known = groups.iter().position(|g| same(g, &expr));
@@ -210,6 +218,15 @@ fn check_grouping_calls(query: &Query) -> Result<()> {
     }
 }
 
+/// Keys in parentheses are keys each, and no row.
+fn enclosed_keys(key: &ast::Expr) -> Option<&[ast::Expr]> {
+    match key {
+        ast::Expr::Tuple(list) => Some(list),
+        ast::Expr::Nested(inner) => enclosed_keys(inner),
+        _ => None,
+    }
+}
+
 /// ROLLUP and CUBE.
 fn is_nested(key: &ast::Expr) -> bool {
     match key {
@@ -269,9 +286,6 @@ fn ungrouped(
 
 /// A column depends on the groups when they hold its table's whole primary key: that key's index.
 fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
-    if query.grouping_sets.is_some() {
-        return None;
-    }
     let Some(FromKind::Table(table) | FromKind::Family(table)) =
         query.ranges.get(column.range.0 as usize).map(|r| &r.kind)
     else {
@@ -279,8 +293,10 @@ fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     };
     let Descriptor::Table(table) = &**table else { return None };
     let grouped = |number: i16| {
-        query.group_by.iter().any(|g| {
-            matches!(&g.kind, ExprKind::Column(c)
+        (0_u32..).zip(&query.group_by).any(|(at, g)| {
+            let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
+            in_all_sets
+                && matches!(&g.kind, ExprKind::Column(c)
                 if c.levels_up == 0 && c.range == column.range && c.column == number)
         })
     };

@@ -91,7 +91,14 @@ impl Binder<'_> {
     }
 
     /// `left op ANY/ALL (array)` over bound operands.
-    fn scalar_array(&mut self, name: &str, left: Expr, array: Expr, all: bool, at: Offset) -> Result<Expr> {
+    pub(super) fn scalar_array(
+        &mut self,
+        name: &str,
+        left: Expr,
+        array: Expr,
+        all: bool,
+        at: Offset,
+    ) -> Result<Expr> {
         let element = if array.ty.oid == Oid::UNKNOWN {
             Oid::UNKNOWN
         } else {

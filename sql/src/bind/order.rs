@@ -188,11 +188,15 @@ impl Binder<'_> {
                 }
                 limit = Some(fetch.quantity.as_ref().unwrap_or(&one));
             }
-            if fetch.with_ties && query.order_by.is_none() {
+            if fetch.with_ties && self.level().query.order_by.is_empty() {
                 return Err(SqlError::new(
                     SqlState::SYNTAX_ERROR,
                     "WITH TIES cannot be specified without ORDER BY clause",
                 ));
+            }
+            if fetch.with_ties && matches!(limit, Some(ast::Expr::Value(v)) if v.value == ast::Value::Null) {
+                let message = "row count cannot be null in FETCH FIRST ... WITH TIES clause";
+                return Err(SqlError::new(SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE, message));
             }
             self.level().query.with_ties = fetch.with_ties;
         }

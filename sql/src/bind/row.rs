@@ -1,7 +1,7 @@
 //! Rows: constructors, comparisons, fields; and the containers that subscripts look into.
 
 use super::Binder;
-use super::coerce::place;
+use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::membership::join;
 use super::row_key::record_of;
@@ -11,6 +11,9 @@ use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, Spanned};
+
+/// Of an array, as in PostgreSQL.
+const MOST_DIMENSIONS: usize = 6;
 
 impl Binder<'_> {
     pub(super) fn array(&mut self, items: &[ast::Expr], at: Offset) -> Result<Expr> {
@@ -23,8 +26,9 @@ impl Binder<'_> {
         }
         let bound: Vec<Expr> = items.iter().map(|i| self.expr(i)).collect::<Result<_>>()?;
         let (bound, ty) = self.unify(bound, "ARRAY")?;
-        let nested = self.element_of(ty.oid).is_some();
-        let element = self.element_of(ty.oid).unwrap_or(ty.oid);
+        // A vector is one element, and no further dimension.
+        let inner = self.element_of(ty.oid).filter(|_| vector_element(ty.oid).is_none());
+        let (nested, element) = (inner.is_some(), inner.unwrap_or(ty.oid));
         let Some(array) = self.array_of(element) else {
             let message = format!("could not find array type for data type {}", self.type_label(element));
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
@@ -297,6 +301,13 @@ impl Binder<'_> {
                 place(SqlError::new(SqlState::DATATYPE_MISMATCH, message), at)
             })?,
         };
+        if subscripts.len() > MOST_DIMENSIONS {
+            let count = subscripts.len();
+            let message = format!(
+                "number of array dimensions ({count}) exceeds the maximum allowed ({MOST_DIMENSIONS})"
+            );
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
         let mut index = |e: Expr| {
             if !self.can_coerce(e.ty.oid, Oid::INT4, CastContext::Assignment) {
                 let message = "array subscript must have type integer";

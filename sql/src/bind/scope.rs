@@ -109,7 +109,9 @@ pub(super) struct CteName {
     pub(super) columns: Vec<(String, TypeRef)>,
     pub(super) index: u32,
     pub(super) meaning: CteMeaning,
-    /// References to the working table.
+    /// How many of the last columns SEARCH and CYCLE have added.
+    pub(super) added: usize,
+    /// References to the working table, or to a query that is not bound yet.
     pub(super) references: Cell<u32>,
 }
 
@@ -120,7 +122,7 @@ impl CteName {
         index: u32,
         meaning: CteMeaning,
     ) -> CteName {
-        CteName { name: name.to_owned(), columns, index, meaning, references: Cell::new(0) }
+        CteName { name: name.to_owned(), columns, index, meaning, added: 0, references: Cell::new(0) }
     }
 }
 
@@ -134,6 +136,10 @@ pub(super) enum CteMeaning {
     TooEarly,
     /// An error: its body is no UNION.
     NotRecursive,
+    /// An error: it is a modification, whose name stands there.
+    Modifying(Offset),
+    /// It stands further on in a WITH RECURSIVE, and has to be bound first.
+    Later,
     /// A modification without RETURNING cannot be read.
     Nothing,
 }

@@ -48,7 +48,14 @@ impl Binder<'_> {
                 if plain && tree.locks.is_empty() {
                     return self.query_here(inner);
                 }
-                self.wrapped(inner)?;
+                let is_counted = inner.limit_clause.is_some() || inner.fetch.is_some();
+                // Ties are those of the order inside of the parentheses.
+                if tree.order_by.is_none() && tree.fetch.as_ref().is_some_and(|f| f.with_ties) && !is_counted
+                {
+                    self.query_here(inner)?;
+                } else {
+                    self.wrapped(inner)?;
+                }
                 self.order_by(tree.order_by.as_ref())?;
             }
             SetExpr::SetOperation { left, op, set_quantifier, right } => {
@@ -203,14 +210,13 @@ impl Binder<'_> {
     /// The columns that a star stands for.
     pub(super) fn star(&mut self, table: Option<&ast::ObjectName>) -> Result<Vec<(String, Expr)>> {
         let Some(name) = table else {
-            let level = self.level();
-            if level.items.is_empty() {
+            let Some(level) = self.levels.last().filter(|level| !level.items.is_empty()) else {
                 let message = "SELECT * with no tables specified is not valid";
                 return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-            }
+            };
             let visible = level.items.iter().filter(|i| i.columns_visible);
             let columns = visible.flat_map(|i| i.columns.iter().map(|c| (c.name.clone(), c.expr.clone())));
-            return Ok(columns.collect());
+            return Ok(columns.filter(|(_, column)| !self.is_left_out(column)).collect());
         };
         let ident = name.0.last().and_then(|p| p.as_ident());
         let Some(ident) = ident else { return Err(SqlError::internal("a name is empty")) };
@@ -221,7 +227,8 @@ impl Binder<'_> {
         };
         let item = &self.levels[self.levels.len() - 1 - up].items[item];
         let shifted = |c: &super::scope::ItemColumn| super::scope::shift(&c.expr, up as u16);
-        Ok(item.columns.iter().map(|c| (c.name.clone(), shifted(c))).collect())
+        let columns = item.columns.iter().map(|c| (c.name.clone(), shifted(c)));
+        Ok(columns.filter(|(_, column)| !self.is_left_out(column)).collect())
     }
 
     /// The values of a row with all columns of what stands as `name.*` in it.

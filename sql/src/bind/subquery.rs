@@ -1,7 +1,7 @@
 //! Subqueries in expressions.
 
 use super::Binder;
-use super::coerce::place;
+use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
@@ -104,7 +104,8 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
         };
         let oid = only.expr.ty.oid;
-        let array = if self.element_of(oid).is_some() { Some(oid) } else { self.array_of(oid) };
+        let is_array = self.element_of(oid).is_some() && vector_element(oid).is_none();
+        let array = if is_array { Some(oid) } else { self.array_of(oid) };
         let Some(array) = array else {
             let message = format!("could not find array type for data type {}", self.type_label(oid));
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));

@@ -2,6 +2,7 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::membership::join;
 use super::resolve::Candidate;
 use super::scope::Clause;
 use super::walk::{any, same_frame};
@@ -11,6 +12,7 @@ use crate::ir::{
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::exclusion_of;
 use crate::registry::{CastContext, ProcRow};
+use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, WindowFrameBound, WindowFrameUnits, WindowType};
 
@@ -220,7 +222,10 @@ impl Binder<'_> {
             }
         };
         let range_key = self.coerce(key.expr.clone(), wide, CastContext::Explicit)?;
-        let bound = |binder: &mut Self, bound: &WindowFrameBound| -> Result<(FrameBound, Option<Expr>)> {
+        let bound = |binder: &mut Self,
+                     bound: &WindowFrameBound,
+                     is_lower: bool|
+         -> Result<(FrameBound, Option<Expr>)> {
             let (tree, preceding) = match bound {
                 WindowFrameBound::Preceding(Some(tree)) => (tree, true),
                 WindowFrameBound::Following(Some(tree)) => (tree, false),
@@ -241,14 +246,33 @@ impl Binder<'_> {
             let value = binder.coerce(value, offset, CastContext::Implicit)?;
             let operator = if preceding != key.descending { "-" } else { "+" };
             let limit = binder.operator(operator, range_key.clone(), value.clone(), value.at)?;
+            let limit = binder.past_infinity(limit, &value, is_lower)?;
             let value = Box::new(value);
             let side = if preceding { FrameBound::Preceding(value) } else { FrameBound::Following(value) };
             Ok((side, Some(limit)))
         };
-        let (start, first) = bound(self, start)?;
-        let (end, last) = bound(self, end)?;
+        let (start, first) = bound(self, start, !key.descending)?;
+        let (end, last) = bound(self, end, key.descending)?;
         let range = Some(Box::new(FrameRange { key: range_key, start: first, end: last }));
         Ok(Frame { mode: FrameMode::Range, start, end, range, ..default_frame() })
+    }
+
+    /// Infinity less infinity is no number: as a limit it keeps no number out.
+    fn past_infinity(&mut self, limit: Expr, offset: &Expr, is_lower: bool) -> Result<Expr> {
+        let is_infinite = match &offset.kind {
+            ExprKind::Const(Datum::Float8(offset)) => offset.is_infinite(),
+            ExprKind::Const(Datum::Numeric(offset)) => !offset.is_finite(),
+            _ => false,
+        };
+        let (ExprKind::Call { args, .. }, true) = (&limit.kind, is_infinite) else { return Ok(limit) };
+        let (key, ty) = (args[0].clone(), limit.ty);
+        let no_number = self.literal(Datum::text("NaN"), ty.oid, None)?;
+        let open =
+            self.literal(Datum::text(if is_lower { "-Infinity" } else { "Infinity" }), ty.oid, None)?;
+        let of_number = self.operator("<>", key, no_number.clone(), None)?;
+        let is_lost = self.operator("=", limit.clone(), no_number, None)?;
+        let arms = vec![(join(vec![of_number, is_lost], true), open)];
+        Ok(Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(limit)) }, ty))
     }
 }
 

@@ -2,148 +2,276 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::from::numbered;
 use super::scope::{Clause, CteMeaning, CteName};
 use super::select::{output_columns, target_columns};
-use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind};
+use super::traversal::{added_columns, refuse_not_recursive};
+use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind, Traversal};
 use crate::parse::lexer::offset_of;
+use crate::parse::traversal::{Member, members};
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, CteAsMaterialized, LimitClause, SetExpr, SetOperator, SetQuantifier};
 
+/// The parts of a UNION that may read itself.
+struct Union<'t> {
+    left: &'t SetExpr,
+    all: bool,
+    right: &'t SetExpr,
+}
+
+/// A query of WITH, bound.
+struct Body {
+    body: CteBody,
+    recursive: bool,
+    columns: Vec<(String, TypeRef)>,
+    traversal: Traversal,
+}
+
 impl Binder<'_> {
-    /// Each member in turn, seen by those after it.
+    /// Each member in turn, seen by those after it; with RECURSIVE by all.
     pub(super) fn with(&mut self, with: &ast::With) -> Result<()> {
-        for cte in &with.cte_tables {
-            let name = cte.alias.name.value.clone();
-            let at = offset_of(cte.alias.name.span);
-            if self.level().ctes.iter().any(|c| c.name == name) {
+        let members = members(with);
+        for (at, member) in members.iter().enumerate() {
+            let name = name_of(member);
+            if members[..at].iter().any(|other| name_of(other) == name) {
                 let message = format!("WITH query name \"{name}\" specified more than once");
-                return Err(place(SqlError::new(SqlState::DUPLICATE_ALIAS, message), at));
+                return Err(place(SqlError::new(SqlState::DUPLICATE_ALIAS, message), place_of(member)));
             }
-            let aliases: Vec<String> = cte.alias.columns.iter().map(|c| c.name.value.clone()).collect();
-            let materialized = match cte.materialized {
-                None => None,
-                Some(CteAsMaterialized::Materialized) => Some(true),
-                Some(CteAsMaterialized::NotMaterialized) => Some(false),
+        }
+        match with.recursive {
+            true => self.as_needed(&members),
+            false => members.iter().try_for_each(|member| self.with_query(member, false)),
+        }
+    }
+
+    /// Members that may read each other. One that meets a name further on begins again when that one is bound.
+    fn as_needed(&mut self, members: &[Member<'_>]) -> Result<()> {
+        let first = self.level().ctes.len();
+        members.iter().for_each(|member| self.hide_self(name_of(member), CteMeaning::Later));
+        let mut bound = vec![false; members.len()];
+        let mut waiting: Vec<usize> = vec![];
+        while let Some(at) = waiting.pop().or_else(|| bound.iter().position(|bound| !bound)) {
+            let Err(error) = self.with_query(&members[at], true) else {
+                bound[at] = true;
+                continue;
             };
-            let (body, recursive) = self.cte_body(&name, &aliases, cte, with.recursive)?;
-            let outputs = match &body {
-                CteBody::Query(query) => output_columns(query),
-                CteBody::Modify(modify) => target_columns(&modify.returning),
-            };
-            let meaning = match &body {
-                CteBody::Modify(modify) if modify.returning.is_empty() => CteMeaning::Nothing,
-                _ => CteMeaning::Rows,
-            };
-            let columns = renamed(&name, outputs, &aliases, at)?;
-            let level = self.level();
-            let index = level.query.ctes.len() as u32;
-            level.ctes.push(CteName::new(&name, columns.clone(), index, meaning));
-            level.query.ctes.push(Cte { name, body, recursive, materialized, columns });
+            let mut later = self.level().ctes.iter().skip(first).take(members.len());
+            let Some(wanted) = later.position(|name| name.references.take() > 0) else { return Err(error) };
+            if waiting.contains(&wanted) {
+                let message = "mutual recursion between WITH items is not implemented";
+                let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
+                return Err(place(error, place_of(&members[wanted])));
+            }
+            waiting.extend([at, wanted]);
         }
         Ok(())
     }
 
-    /// The body, and whether it reads itself.
-    fn cte_body(
-        &mut self,
-        name: &str,
-        aliases: &[String],
-        cte: &ast::Cte,
-        may_recurse: bool,
-    ) -> Result<(CteBody, bool)> {
-        if let SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) = &*cte.query.body {
-            if self.levels.len() > 1 {
-                let message = "WITH clause containing a data-modifying statement must be at the top level";
-                let at = offset_of(cte.alias.name.span);
-                return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
-            }
-            let modify = self.modify_with(inner, cte.query.with.as_ref())?;
-            return Ok((CteBody::Modify(Box::new(modify)), false));
+    fn with_query(&mut self, member: &Member<'_>, may_recurse: bool) -> Result<()> {
+        let name = name_of(member).to_owned();
+        let materialized = member.cte.materialized.map(|how| how == CteAsMaterialized::Materialized);
+        let Body { body, recursive, columns, traversal } = self.cte_body(member, may_recurse)?;
+        if !recursive {
+            refuse_not_recursive(member, place_of(member))?;
         }
-        if may_recurse
-            && let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } =
-                &*cte.query.body
-            && let Some(query) =
-                self.recursive_query(name, aliases, &cte.query, left, *set_quantifier, right)?
-        {
-            return Ok((CteBody::Query(Box::new(query)), true));
-        }
-        if may_recurse {
-            self.hide_self(name, CteMeaning::NotRecursive);
-        }
-        let query = self.query(&cte.query);
-        self.forget_self(name);
-        let mut query = query?;
-        self.finish_unknown_targets(&mut query);
-        Ok((CteBody::Query(Box::new(query)), false))
+        let meaning = match &body {
+            CteBody::Modify(modify) if modify.returning.is_empty() => CteMeaning::Nothing,
+            _ => CteMeaning::Rows,
+        };
+        let added = traversal.width();
+        let traversal = if self.as_written { traversal } else { Traversal::default() };
+        let level = self.level();
+        let index = level.query.ctes.len() as u32;
+        level.ctes.push(CteName { added, ..CteName::new(&name, columns.clone(), index, meaning) });
+        level.query.ctes.push(Cte { name, body, recursive, materialized, columns, traversal });
+        Ok(())
     }
 
-    /// While its own body is bound, the name stands for that body and nothing else.
+    fn cte_body(&mut self, member: &Member<'_>, may_recurse: bool) -> Result<Body> {
+        let (tree, at) = (&*member.cte.query, place_of(member));
+        let (body, outputs) = match &*tree.body {
+            SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) => {
+                if self.levels.len() > 1 {
+                    let message =
+                        "WITH clause containing a data-modifying statement must be at the top level";
+                    return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
+                }
+                let own = may_recurse.then_some(CteMeaning::Modifying(at));
+                let modify =
+                    self.as_itself(member, own, |binder| binder.modify_with(inner, tree.with.as_ref()))?;
+                let outputs = target_columns(&modify.returning);
+                (CteBody::Modify(Box::new(modify)), outputs)
+            }
+            body => {
+                if may_recurse
+                    && let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } =
+                        body
+                    && let union = (Union { left, all: *set_quantifier == SetQuantifier::All, right })
+                    && let Some(body) = self.recursive_query(member, &union)?
+                {
+                    return Ok(body);
+                }
+                let own = may_recurse.then_some(CteMeaning::NotRecursive);
+                let mut query = self.as_itself(member, own, |binder| binder.query(tree))?;
+                self.finish_unknown_targets(&mut query);
+                let outputs = output_columns(&query);
+                (CteBody::Query(Box::new(query)), outputs)
+            }
+        };
+        let columns = renamed(member, outputs)?;
+        Ok(Body { body, recursive: false, columns, traversal: Traversal::default() })
+    }
+
+    /// Binds a member's body; `meaning`: what its own name stands for meanwhile.
+    fn as_itself<T>(
+        &mut self,
+        member: &Member<'_>,
+        meaning: Option<CteMeaning>,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        let known = self.level().ctes.len();
+        if let Some(meaning) = meaning {
+            self.hide_self(name_of(member), meaning);
+        }
+        let bound = bind(self);
+        self.level().ctes.truncate(known);
+        bound
+    }
+
     fn hide_self(&mut self, name: &str, meaning: CteMeaning) {
         let level = self.level();
         let index = level.query.ctes.len() as u32;
         level.ctes.push(CteName::new(name, Vec::new(), index, meaning));
     }
 
-    fn forget_self(&mut self, name: &str) {
-        self.level().ctes.retain(|c| c.name != name || c.meaning == CteMeaning::Rows);
-    }
-
     /// A UNION whose second side reads the name; `None`: neither side does.
-    fn recursive_query(
-        &mut self,
-        name: &str,
-        aliases: &[String],
-        tree: &ast::Query,
-        left: &SetExpr,
-        quantifier: SetQuantifier,
-        right: &SetExpr,
-    ) -> Result<Option<Query>> {
+    fn recursive_query(&mut self, member: &Member<'_>, union: &Union<'_>) -> Result<Option<Body>> {
         let clause = std::mem::replace(&mut self.clause, Clause::Select);
         let inside = self.working_in.take();
-        self.hide_self(name, CteMeaning::TooEarly);
-        self.push_level();
-        let outcome = self.recursive_sides(name, aliases, tree, left, quantifier, right);
-        let query = self.pop_level();
-        self.forget_self(name);
+        let bound = self.as_itself(member, Some(CteMeaning::TooEarly), |binder| {
+            binder.push_level();
+            let sides = binder.recursive_sides(member, union);
+            let query = binder.pop_level();
+            sides.map(|sides| (query, sides))
+        });
         self.clause = clause;
         self.working_in = inside;
-        outcome?;
-        if !query.set_op.as_ref().is_some_and(|sides| reads_itself(&sides.right)) {
-            return Ok(None);
-        }
-        refuse_clauses(tree)?;
-        Ok(Some(query))
+        let (query, Some((columns, traversal))) = bound? else { return Ok(None) };
+        refuse_clauses(&member.cte.query)?;
+        Ok(Some(Body { body: CteBody::Query(Box::new(query)), recursive: true, columns, traversal }))
     }
 
+    /// Makes the level the UNION, if it is recursive; its columns, and the clauses that the last of them come from.
     fn recursive_sides(
         &mut self,
-        name: &str,
-        aliases: &[String],
-        tree: &ast::Query,
-        left: &SetExpr,
-        quantifier: SetQuantifier,
-        right: &SetExpr,
-    ) -> Result<()> {
-        if let Some(with) = &tree.with {
+        member: &Member<'_>,
+        union: &Union<'_>,
+    ) -> Result<Option<(Vec<(String, TypeRef)>, Traversal)>> {
+        if let Some(with) = &member.cte.query.with {
             self.with(with)?;
         }
-        let mut first = self.set_side(left)?;
+        // A side that gets further columns stands in FROM of the query that computes them.
+        let extends = (member.search.is_some() || member.cycle.is_some()) && !self.as_written;
+        let mut first = self.side_below(union.left, extends)?;
         self.finish_unknown_targets(&mut first);
-        let columns = renamed(name, output_columns(&first), aliases, None)?;
-        let types: Vec<TypeRef> = columns.iter().map(|c| c.1).collect();
+        let own = renamed(member, output_columns(&first))?;
+        let traversal = self.traversal(member, &own)?;
         let outer = self.levels.len() - 2;
-        if let Some(own) = self.levels[outer].ctes.last_mut() {
-            own.columns = columns;
-            own.meaning = CteMeaning::Working;
+        if let Some(name) = self.levels[outer].ctes.last_mut() {
+            name.columns = own.iter().cloned().chain(added_columns(&traversal, &own)).collect();
+            name.added = traversal.width();
+            name.meaning = CteMeaning::Working;
         }
-        let mut second = self.set_side(right)?;
-        if reads_itself(&second) {
-            self.fit_recursive_types(name, &types, &first, &mut second)?;
+        let mut second = self.side_below(union.right, extends)?;
+        if self.levels[outer].ctes.last().is_none_or(|name| name.references.get() == 0) {
+            return Ok(None);
         }
-        self.join_sides(SetOpKind::Union, quantifier == SetQuantifier::All, first, second)
+        let types: Vec<TypeRef> = own.iter().map(|column| column.1).collect();
+        self.fit_recursive_types(name_of(member), &types, &first, &mut second)?;
+        if extends && first.targets.len() == second.targets.len() {
+            (first, second) = self.traversed(name_of(member), &traversal, first, second)?;
+        }
+        self.join_sides(SetOpKind::Union, union.all, first, second)?;
+        let mut columns = renamed(member, output_columns(&self.level().query))?;
+        columns.truncate(own.len());
+        columns.extend(added_columns(&traversal, &own));
+        Ok(Some((columns, traversal)))
+    }
+
+    fn side_below(&mut self, side: &SetExpr, is_inside: bool) -> Result<Query> {
+        if !is_inside {
+            return self.set_side(side);
+        }
+        self.push_level();
+        let query = self.set_side(side);
+        self.pop_level();
+        query
+    }
+
+    /// The CTE of that name, nearest first.
+    pub(super) fn cte_range(&self, name: &str, at: Offset) -> Result<Option<(FromKind, Vec<FromColumn>)>> {
+        let levels = self.levels.iter().rev().enumerate();
+        let mut found = levels
+            .filter_map(|(up, level)| Some((up as u16, level.ctes.iter().rev().find(|c| c.name == name)?)));
+        let Some((levels_up, cte)) = found.next() else { return Ok(None) };
+        let index = cte.index;
+        let refuse = |state, message: String| Err(place(SqlError::new(state, message), at));
+        let misplaced = |how: &str| Err(place(misplaced(name, how), at));
+        let kind = match cte.meaning {
+            CteMeaning::Rows => FromKind::Cte { levels_up, index },
+            CteMeaning::Working => {
+                if let Some(place) = self.working_in {
+                    return misplaced(&format!("within {place}"));
+                }
+                if cte.references.replace(1) > 0 {
+                    return misplaced("more than once");
+                }
+                FromKind::WorkTable { levels_up, index }
+            }
+            CteMeaning::TooEarly => return misplaced("within its non-recursive term"),
+            CteMeaning::NotRecursive => {
+                let message = format!(
+                    "recursive query \"{name}\" does not have the form non-recursive-term UNION [ALL] recursive-term"
+                );
+                return refuse(SqlState::INVALID_RECURSION, message);
+            }
+            CteMeaning::Modifying(at) => {
+                let message =
+                    format!("recursive query \"{name}\" must not contain data-modifying statements");
+                return Err(place(SqlError::new(SqlState::INVALID_RECURSION, message), at));
+            }
+            CteMeaning::Later => {
+                cte.references.set(1);
+                return refuse(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"));
+            }
+            CteMeaning::Nothing => {
+                let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
+                return refuse(SqlState::FEATURE_NOT_SUPPORTED, message);
+            }
+        };
+        Ok(Some((kind, numbered(&cte.columns))))
+    }
+
+    /// The query of WITH that a range of the level so many up reads.
+    pub(super) fn cte_read(&self, up: usize, kind: &FromKind) -> Option<&CteName> {
+        let (FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index }) = kind else {
+            return None;
+        };
+        let level = self.levels.iter().rev().nth(up + usize::from(*levels_up))?;
+        level.ctes.iter().rev().find(|name| name.index == *index && name.meaning != CteMeaning::Later)
+    }
+
+    /// 42P19 if the working table is among the items from `start` on, which a join may leave without a row.
+    pub(super) fn refuse_working_table(&self, start: usize) -> Result<()> {
+        let Some(level) = self.levels.last() else { return Ok(()) };
+        let kinds = level.items[start..].iter().map(|item| &level.query.ranges[item.range.0 as usize].kind);
+        let mut working = kinds.filter(|kind| matches!(kind, FromKind::WorkTable { .. }));
+        match working.find_map(|kind| self.cte_read(0, kind)) {
+            Some(cte) => Err(misplaced(&cte.name, "within an outer join")),
+            None => Ok(()),
+        }
     }
 
     /// The recursive side gives the types of the other one.
@@ -177,13 +305,17 @@ impl Binder<'_> {
     }
 }
 
-/// Whether a query reads the working table, at any depth.
-fn reads_itself(query: &Query) -> bool {
-    let mut reads = false;
-    query.for_each_query(0, &mut |query, _| {
-        reads |= query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::WorkTable { .. }));
-    });
-    reads
+fn name_of<'t>(member: &Member<'t>) -> &'t str {
+    &member.cte.alias.name.value
+}
+
+fn place_of(member: &Member<'_>) -> Offset {
+    offset_of(member.cte.alias.name.span)
+}
+
+fn misplaced(name: &str, how: &str) -> SqlError {
+    let message = format!("recursive reference to query \"{name}\" must not appear {how}");
+    SqlError::new(SqlState::INVALID_RECURSION, message)
 }
 
 /// Clauses behind the UNION of a recursive query.
@@ -209,12 +341,8 @@ fn refuse_clauses(tree: &ast::Query) -> Result<()> {
 }
 
 /// Output columns under the names of an alias list.
-fn renamed(
-    table: &str,
-    columns: Vec<FromColumn>,
-    aliases: &[String],
-    at: Offset,
-) -> Result<Vec<(String, TypeRef)>> {
+fn renamed(member: &Member<'_>, columns: Vec<FromColumn>) -> Result<Vec<(String, TypeRef)>> {
+    let (table, aliases, at) = (name_of(member), &member.cte.alias.columns, place_of(member));
     if aliases.len() > columns.len() {
         let message = format!(
             "WITH query \"{table}\" has {} columns available but {} columns specified",
@@ -224,5 +352,5 @@ fn renamed(
         return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at));
     }
     let names = columns.into_iter().enumerate();
-    Ok(names.map(|(i, c)| (aliases.get(i).cloned().unwrap_or(c.name), c.ty)).collect())
+    Ok(names.map(|(i, c)| (aliases.get(i).map_or(c.name, |alias| alias.name.value.clone()), c.ty)).collect())
 }

@@ -111,12 +111,12 @@ fn check_force(copy: &Copy, csv: bool) -> Result<()> {
     Ok(())
 }
 
-/// Only UTF8 is built; SQL_ASCII of PostgreSQL is "no conversion", which text columns here cannot hold.
+/// Only UTF8 is built; SQL_ASCII is "no conversion": what arrives must still be valid in it.
 fn check_encoding(options: &CopyOptions) -> Result<()> {
     let Some(name) = &options.encoding else { return Ok(()) };
     let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
     match plain.to_ascii_lowercase().as_str() {
-        "utf8" | "unicode" => Ok(()),
+        "utf8" | "unicode" | "sqlascii" => Ok(()),
         plain if ENCODINGS.contains(&plain) => {
             Err(SqlError::not_built(format!("COPY in encoding \"{name}\"")))
         }
@@ -169,7 +169,6 @@ const ENCODINGS: &[&str] = &[
     "shiftjis",
     "shiftjis2004",
     "sjis",
-    "sqlascii",
     "tcvn",
     "tcvn5712",
     "uhc",

@@ -24,6 +24,9 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok(without_rows.to_owned());
     }
+    if matches!(create.query.body, crate::parse::Body::Session(_)) {
+        return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
+    }
     let (query, stored) = view::bound(cx, &create.query)?;
     if create.materialized && view::reads_temporary(cx, &stored) {
         let message = "materialized views must not use temporary tables or views";
@@ -32,6 +35,10 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
     check_options(&create.options)?;
     let columns = view::columns(&query, &create.columns, "too many column names were specified")?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
+    if !is_temporary && create.on_commit != crate::words::OnCommit::PreserveRows {
+        let message = "ON COMMIT can only be used on temporary tables";
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
     let persistence = persistence(is_temporary, create.unlogged);
     let populated = create.with_data;
     let mut table = TableDescriptor {

@@ -5,6 +5,8 @@ use crate::parse::ExplainFormat;
 use crate::plan::explain::{Detail, Node, Options};
 use std::fmt::Write;
 
+const XML_ROOT: &str = "<explain xmlns=\"http://www.postgresql.org/2009/explain\">\n";
+
 enum Value {
     Text(String),
     /// Numbers and booleans, as they are printed.
@@ -25,7 +27,7 @@ pub(super) fn document(root: &Node, options: &Options, times: &[(&str, f64)]) ->
             out.truncate(out.trim_end().len());
         }
         ExplainFormat::Xml => {
-            out.push_str("<explain xmlns=\"http://www.postgresql.org/2009/explain\">\n");
+            out.push_str(XML_ROOT);
             xml("Query", &Value::Object(statement), 1, &mut out);
             out.push_str("</explain>");
         }
@@ -34,6 +36,15 @@ pub(super) fn document(root: &Node, options: &Options, times: &[(&str, f64)]) ->
         }
     }
     out
+}
+
+/// A statement without a plan, in a format other than text.
+pub(super) fn empty(name: &str, format: ExplainFormat) -> String {
+    match format {
+        ExplainFormat::Yaml => format!("- \"{name}\""),
+        ExplainFormat::Xml => format!("{XML_ROOT}  <{} />\n</explain>", name.replace(' ', "-")),
+        ExplainFormat::Json | ExplainFormat::Text => format!("[\n  \"{name}\"\n]"),
+    }
 }
 
 fn number(value: f64, digits: usize) -> Value {

@@ -117,16 +117,20 @@ pub(super) async fn modify(
         ModifyAction::Delete { rows: TargetRows::Members(_) } => {
             ("Delete", members(explain, modify, &params, cx)?)
         }
-        _ => return Err(SqlError::not_built("EXPLAIN of MERGE")),
+        ModifyAction::Merge { rows: TargetRows::Query(found), .. } => {
+            ("Merge", planned(explain, &found.rows, &params, cx).await?)
+        }
+        _ => return Err(SqlError::internal("a change that no statement asks for")),
     };
     let target = &modify.codec.table;
+    let own = explain.query.as_ref().filter(|query| query.view.is_none());
     let mut node = Node::new("ModifyTable");
     node.title = title.to_owned();
     node.traits.push(("Operation", title.to_owned()));
     node.relation = Some(Relation {
         schema: schema_name(&explain.plan.catalog, target.schema),
         name: target.name.clone(),
-        alias: target.name.clone(),
+        alias: own.and_then(|query| query.ranges.first()).map_or(&target.name, |range| &range.alias).clone(),
     });
     let total = child.estimate.total;
     node.estimate = Estimate { startup: child.estimate.startup, total, rows: 0.0, width: 0 };

@@ -1,11 +1,11 @@
 //! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{document, family, nested, output, row as point, text};
+use super::{creation, document, family, nested, output, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::batch as relational;
 use crate::parse::ExplainFormat;
 use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Actual, ExplainPlan, Node};
+use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
 use crate::plan::{PartsPlan, PlanKind, may_be_short};
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -44,6 +44,18 @@ pub(crate) async fn run(
 
 async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<Vec<Datum>> {
     let options = &explain.options;
+    if let PlanKind::Ddl(_) | PlanKind::Procedure(_) = explain.plan.kind {
+        return Ok(without_plan(
+            "Utility Statement",
+            Some("Utility statements have no plan structure"),
+            options,
+        ));
+    }
+    if let Some(statement) = &explain.creation
+        && let Some(name) = creation::skipped(statement, cx)?
+    {
+        return Ok(without_plan(name, None, options));
+    }
     let begun = Instant::now();
     let mut planning = explain.planning;
     let mut execution = None;
@@ -56,6 +68,7 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
         _ => explain.plan.batch(),
     };
     let mut root = match relational {
+        Some(query) if explain.creation.is_some() => point::planned(explain, query, params, cx).await?,
         Some(query) => {
             let explained = relational::explain(&explain.plan, query, params, options, cx).await?;
             planning += explained.planning;
@@ -93,6 +106,14 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     Ok(lines.into_iter().map(Datum::text).collect())
 }
 
+/// What stands for a statement that has nothing to show: `line` in the text form, else its name.
+fn without_plan(name: &str, line: Option<&str>, options: &Options) -> Vec<Datum> {
+    match options.format {
+        ExplainFormat::Text => line.into_iter().map(Datum::text).collect(),
+        format => vec![Datum::text(document::empty(name, format))],
+    }
+}
+
 /// The steps of a plan that is measured as a whole.
 async fn steps(
     explain: &ExplainPlan,
@@ -122,18 +143,19 @@ async fn parts(
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let alone = ExplainPlan { plan: explain.plan.clone(), query: None, ..*explain };
+    let alone = ExplainPlan { plan: explain.plan.clone(), query: None, creation: None, ..*explain };
     let (mut root, mut ctes) = (Node::default(), vec![]);
     for part in &plan.parts {
         let node = steps(&alone, &part.kind, params, cx).await?;
-        match part.index {
-            Some(index) => {
-                ctes.push(Node { role: "InitPlan", name: Some(format!("CTE {}", index + 1)), ..node })
+        match &part.name {
+            Some(name) => {
+                ctes.push((part.index, Node { role: "InitPlan", name: Some(format!("CTE {name}")), ..node }));
             }
             None => root = node,
         }
     }
-    root.children.splice(0..0, ctes);
+    ctes.sort_by_key(|(index, _)| *index);
+    root.children.splice(0..0, ctes.into_iter().map(|(_, node)| node));
     Ok(root)
 }
 
@@ -146,7 +168,13 @@ async fn measure(
 ) -> Result<std::time::Duration> {
     let mut count = Count::default();
     let begun = Instant::now();
-    cx.runner.run_plan(&explain.plan, params.to_vec(), cx, &mut count).await?;
+    match &explain.creation {
+        Some(statement) => match creation::run(statement, cx).await? {
+            Some(rows) => count.rows = rows,
+            None => return Ok(begun.elapsed()),
+        },
+        None => drop(cx.runner.run_plan(&explain.plan, params.to_vec(), cx, &mut count).await?),
+    }
     let taken = begun.elapsed();
     let first = count.first.map_or(taken, |at| at.duration_since(begun));
     let actual = Actual {

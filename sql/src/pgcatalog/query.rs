@@ -19,6 +19,7 @@ use crate::ir::{
     FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind, SortKey, Subquery,
     SubqueryKind, Target, WindowCall, WindowSpec,
 };
+use crate::parse::traversal::SearchOrder;
 use crate::quote::quote_identifier;
 use crate::registry::Registry;
 use crate::types::Datum;
@@ -171,9 +172,9 @@ impl<'a> Printer<'a> {
             self.text(&name);
             let CteBody::Query(body) = &cte.body else { continue };
             let own = visible(body).map(|target| &target.name);
-            if !own.eq(cte.columns.iter().map(|(name, _)| name)) {
-                let columns: Vec<String> =
-                    cte.columns.iter().map(|(name, _)| quote_identifier(name)).collect();
+            let written = &cte.columns[..cte.columns.len() - cte.traversal.width()];
+            if !own.eq(written.iter().map(|(name, _)| name)) {
+                let columns: Vec<String> = written.iter().map(|(name, _)| quote_identifier(name)).collect();
                 self.text(&format!("({})", columns.join(", ")));
             }
             self.text(match cte.materialized {
@@ -185,9 +186,35 @@ impl<'a> Printer<'a> {
             self.query(body, None);
             self.line("", 0);
             self.text(")");
+            self.traversal(cte);
         }
         self.indent -= CLAUSE;
         self.line("", 0);
+    }
+
+    /// SEARCH and CYCLE.
+    fn traversal(&mut self, cte: &'a Cte) {
+        let names = |by: &[usize]| {
+            by.iter().map(|at| quote_identifier(&cte.columns[*at].0)).collect::<Vec<_>>().join(", ")
+        };
+        if let Some(search) = &cte.traversal.search {
+            let first = if search.order == SearchOrder::DepthFirst { "DEPTH" } else { "BREADTH" };
+            let sequence = quote_identifier(&search.sequence);
+            self.text(&format!(" SEARCH {first} FIRST BY {} SET {sequence}", names(&search.by)));
+        }
+        let Some(cycle) = &cte.traversal.cycle else { return };
+        self.text(&format!(" CYCLE {} SET {}", names(&cycle.by), quote_identifier(&cycle.mark)));
+        let is_default = matches!(
+            (&cycle.closed.kind, &cycle.open.kind),
+            (ExprKind::Const(Datum::Bool(true)), ExprKind::Const(Datum::Bool(false)))
+        );
+        if !is_default {
+            self.text(" TO ");
+            self.expr(&cycle.closed, false);
+            self.text(" DEFAULT ");
+            self.expr(&cycle.open, false);
+        }
+        self.text(&format!(" USING {}", quote_identifier(&cycle.path)));
     }
 
     fn select(&mut self, query: &'a Query, columns: Option<&[String]>) {

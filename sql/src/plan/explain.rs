@@ -23,6 +23,8 @@ pub struct ExplainPlan {
     pub plan: Arc<Plan>,
     /// The bound query behind a plan of the row executor, for its conditions.
     pub(crate) query: Option<Query>,
+    /// The statement that makes a relation of the plan's rows.
+    pub(crate) creation: Option<Arc<Plan>>,
     /// What binding and planning took.
     pub planning: Duration,
 }

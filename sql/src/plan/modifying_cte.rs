@@ -25,6 +25,8 @@ pub struct PartsPlan {
 pub struct Part {
     /// The WITH query that this is; `None`: the statement itself.
     pub index: Option<u32>,
+    /// Of the WITH query.
+    pub name: Option<String>,
     pub kind: PlanKind,
 }
 
@@ -54,7 +56,7 @@ pub(super) fn plan_parts(
             CteBody::Query(_) if !read => continue,
             CteBody::Query(_) => PlanKind::Batch(Box::new(BatchPlan::new(all_of(before, cte.clone())))),
         };
-        let part = Part { index: Some(index as u32), kind };
+        let part = Part { index: Some(index as u32), name: Some(cte.name.clone()), kind };
         if read { parts.push(part) } else { unread.push(part) }
     }
     let (kind, columns) = match bound {
@@ -69,7 +71,7 @@ pub(super) fn plan_parts(
             (PlanKind::Modify(Box::new(plan)), columns)
         }
     };
-    parts.push(Part { index: None, kind });
+    parts.push(Part { index: None, name: None, kind });
     parts.extend(unread.into_iter().rev());
     Ok(Some((PartsPlan { parts }, columns)))
 }

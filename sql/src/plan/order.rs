@@ -72,7 +72,7 @@ pub(crate) fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> 
         | Oid::UNKNOWN
         | Oid::BYTEA
         | Oid::UUID => return Ok(KeyClass::Native),
-        Oid::RECORD | Oid::ACLITEM | Oid::PG_NODE_TREE => return Ok(KeyClass::Encoded),
+        Oid::RECORD | Oid::RECORD_ARRAY | Oid::ACLITEM | Oid::PG_NODE_TREE => return Ok(KeyClass::Encoded),
         Oid::JSON | Oid::XML => {
             return Err(SqlError::new(
                 SqlState::UNDEFINED_FUNCTION,

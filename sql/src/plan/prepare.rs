@@ -11,7 +11,7 @@ use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::ir::{Bound, OutputColumn, Target};
-use crate::parse::{Body, Explain, ExplainFormat, Statement};
+use crate::parse::{Body, Definition, Explain, ExplainFormat, Statement};
 use crate::privilege::need;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -119,13 +119,23 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
     if matches!(explain.statement.body, Body::Session(_) | Body::Copy(_)) {
         return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
     }
-    let plan = prepare(cx, &explain.statement, params)?;
+    let (statement, creation) = match &explain.statement.body {
+        Body::Definition(definition) if let Definition::CreateTableAs(create) = &**definition => {
+            if matches!(create.query.body, Body::Session(_)) {
+                return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
+            }
+            (&*create.query, Some(prepare(cx, &explain.statement, params)?))
+        }
+        _ => (&explain.statement, None),
+    };
+    let plan = prepare(cx, statement, params)?;
+    let effort = if creation.is_some() { Effort::Any } else { plan.effort };
     let mut types = ParamTypes::declared(params);
-    let query = match (&plan.kind, &explain.statement.body) {
+    let query = match (&plan.kind, &statement.body) {
         (
             PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
             Body::Bindable(_),
-        ) => Some(match bind::bind(&mut cx.bind_context(&mut types), &explain.statement)? {
+        ) => Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
             Bound::Query(mut query) => {
                 pull_up(&mut query)?;
                 query
@@ -154,6 +164,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
             options,
             plan: plan.clone(),
             query,
+            creation,
             planning: begun.elapsed(),
         })),
     };
@@ -164,7 +175,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
         catalog: cx.catalog.clone(),
         role: cx.info.role,
         locks: plan.locks.clone(),
-        effort: plan.effort,
+        effort,
         portable: None,
     }))
 }

@@ -36,7 +36,7 @@ pub(super) fn accept(definition: &Definition, text: &str) -> Result<String> {
         return Err(SqlError::not_built(format!("{} = {value}", definition.name)));
     }
     match definition.name {
-        "DateStyle" => date_style(&value),
+        "DateStyle" => date_style(&value, "ISO, MDY"),
         "TimeZone" => normal_time_zone(&value),
         "client_encoding" => encoding(&value),
         "application_name" => Ok(printable(&value)),
@@ -59,8 +59,8 @@ fn printable(text: &str) -> String {
         .collect()
 }
 
-/// `style, order` in any order, either alone; the other half is filled in as PostgreSQL does.
-fn date_style(text: &str) -> Result<String> {
+/// `style, order` in any order, either alone; the other half stays as it is in `before`.
+pub(super) fn date_style(text: &str, before: &str) -> Result<String> {
     let (mut style, mut order) = (None, None);
     for word in text.split(',').map(|w| w.trim().to_ascii_lowercase()) {
         match word.as_str() {
@@ -84,7 +84,8 @@ fn date_style(text: &str) -> Result<String> {
             }
         }
     }
-    Ok(format!("{}, {}", style.unwrap_or("ISO"), order.unwrap_or("MDY")))
+    let before = before.split_once(", ").unwrap_or(("ISO", "MDY"));
+    Ok(format!("{}, {}", style.unwrap_or(before.0), order.unwrap_or(before.1)))
 }
 
 /// The name of a time zone in its own spelling: IANA names in any case, `UTC`, offsets in hours

@@ -158,16 +158,19 @@ fn real(definition: &Definition, text: &str, min: f64, max: f64) -> Result<Strin
 impl Definition {
     /// A canonical value as SHOW prints it: numbers in the largest unit that divides them.
     pub fn display(&self, value: &str) -> String {
-        if !matches!(self.kind, Kind::Integer { .. }) || self.unit.is_empty() || self.is_of_tcp() {
+        if !matches!(self.kind, Kind::Integer { .. } | Kind::Real { .. })
+            || self.unit.is_empty()
+            || self.is_of_tcp()
+        {
             return value.to_owned();
         }
-        let (Ok(number), Some((units, own))) = (value.parse::<i64>(), family(self.unit)) else {
+        let (Ok(number), Some((units, own))) = (value.parse::<f64>(), family(self.unit)) else {
             return value.to_owned();
         };
-        if number <= 0 {
+        let total = (number * own as f64).round() as i64;
+        if total <= 0 {
             return value.to_owned();
         }
-        let Some(total) = number.checked_mul(own) else { return value.to_owned() };
         match units.iter().find(|(_, size)| total % size == 0) {
             Some((name, size)) => format!("{}{name}", total / size),
             None => value.to_owned(),

@@ -51,7 +51,7 @@ pub(super) fn rewrite(text: &str, tokens: &mut Vec<TokenWithSpan>, at: usize) {
     tokens.splice(at..end, target);
 }
 
-fn closing(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
+pub(super) fn closing(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
     let mut depth = 0;
     let closes = |t: &TokenWithSpan| {
         match t.token {

@@ -259,12 +259,20 @@ fn prefix(parser: &mut Parser) -> Option<Parsed> {
             });
         }
         Token::Word(ref word) => return word_prefix(parser, word, &token),
-        Token::LParen if begins_combined_query(parser) => return Some(subquery(parser)),
+        Token::LParen if begins_values(parser, 1) || begins_combined_query(parser) => {
+            return Some(subquery(parser));
+        }
         Token::Colon => return Some(parser.expected_ref("an expression", &token)),
         _ => return None,
     };
     parser.advance_token();
     Some(Ok(Expr::Value(ValueWithSpan { value, span: token.span })))
+}
+
+/// Whether `VALUES (` stands so many tokens on: the crate would take it for a call.
+fn begins_values(parser: &Parser, ahead: usize) -> bool {
+    let token = |n: usize| &parser.token_at(parser.index() + ahead + n).token;
+    matches!(token(0), Token::Word(w) if w.keyword == Keyword::VALUES) && *token(1) == Token::LParen
 }
 
 /// `((SELECT …) UNION …)`: the crate takes the second parenthesis for that of an expression.
@@ -573,7 +581,8 @@ fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
         _ => return None,
     };
     let is_own = matches!(compare_op, BinaryOperator::PGCustomBinaryOperator(_));
-    if *token(behind + 1) != Token::LParen || !is_own && *token(behind + 2) != Token::LParen {
+    let is_ours = is_own || *token(behind + 2) == Token::LParen || begins_values(parser, behind + 2);
+    if *token(behind + 1) != Token::LParen || !is_ours {
         return None;
     }
     for _ in 0..behind + 2 {

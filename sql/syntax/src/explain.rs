@@ -1,7 +1,7 @@
 //! EXPLAIN: its options in both syntaxes, and the statement it explains.
 
 use super::cursor::Cursor;
-use super::{Body, Explain, ExplainFormat, statement};
+use super::{Body, Definition, Explain, ExplainFormat, statement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -37,7 +37,10 @@ pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
     let start = c.at;
     let inner = statement(c.text, c.tokens[start..].to_vec(), c.end)?;
     let explainable = match &inner.body {
-        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) => true,
+        Body::Bindable(tree) => !matches!(**tree, sqlparser::ast::Statement::Call(_)),
+        Body::Definition(definition) => {
+            matches!(**definition, Definition::CreateTableAs(_) | Definition::Refresh { .. })
+        }
         Body::Session(session) => {
             matches!(
                 **session,
@@ -47,6 +50,7 @@ pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
         _ => false,
     };
     if !explainable {
+        c.take(&["create"]);
         return Err(c.error());
     }
     Ok(Explain {

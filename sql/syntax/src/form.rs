@@ -189,6 +189,11 @@ impl Form<'_> {
         behind && !matches!(self.word(self.closing(at - 1) + 1), "union" | "intersect" | "except")
     }
 
+    /// Whether the query whose clause stands here may be in parentheses, with its ORDER BY inside of them.
+    fn is_enclosed(&self, clause: usize) -> bool {
+        !self.before(clause, "select", "") && !self.before(clause, "values", "")
+    }
+
     fn exclusion_without_frame(&self, at: usize) -> Option<usize> {
         let excludes = matches!(
             (self.word(at + 1), self.word(at + 2)),
@@ -242,12 +247,10 @@ impl Form<'_> {
             ("treat", ..) if called => not_built("TREAT"),
             ("xmlexists", ..) if called => not_built("XMLEXISTS"),
             ("xmltable", ..) if called => not_built("XMLTABLE"),
-            ("search", "depth" | "breadth", "first") if behind_query => not_built("SEARCH"),
-            ("cycle", _, "set") if behind_query => not_built("CYCLE"),
             ("with", ..) if self.word(0) == "with" && self.is_whole_query(at) => {
                 syntax("multiple WITH clauses not allowed").map(|e| e.at(0))
             }
-            ("with", "ties", _) if !self.before(at, "order", "by") => {
+            ("with", "ties", _) if !self.before(at, "order", "by") && !self.is_enclosed(at) => {
                 syntax("WITH TIES cannot be specified without ORDER BY clause")
             }
             ("skip", "locked", _) if self.before(at, "with", "ties") => {

@@ -4,7 +4,7 @@
 //! - `split`: cuts a query string into statements and sends each to its reader.
 //! - `rewrite`: clauses that the crate does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
-//! - `xml`: the same for the functions of SQL/XML.
+//! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
 //! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: ON ONLY, and the columns of SET NULL.
 //! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
@@ -45,6 +45,7 @@ pub mod secrets;
 mod session;
 mod shape;
 mod split;
+pub mod traversal;
 pub mod words;
 pub mod xml;
 

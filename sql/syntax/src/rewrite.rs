@@ -22,12 +22,13 @@
 //! | `'1 day'::interval preceding` | `('1 day'::interval) preceding` |
 //! | `collation for (a)` | `pg_collation_for(a)` |
 //! | `set a[1] = b` | `set a.⟨[1]⟩ = b`; so too in the columns of INSERT |
+//! | `grouping sets (a, grouping sets (b, c))` | `grouping sets (a, b, c)` |
 //! | `where current of c` | `where ⟨current of c⟩` |
 //! | `fetch first (a + b) rows with ties` | `limit (a + b) fetch first ⟨limit⟩ rows with ties` |
 //! | `merge into t using a join b on x on y` | `merge into t using (a join b on x) on y` |
 //! | `then insert default values` | `then insert values (⟨default values⟩)` |
 
-use super::{conflict, element, locking, only, xml};
+use super::{conflict, element, locking, only, traversal, xml};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
@@ -149,6 +150,16 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
                 tokens.remove(i + 1);
             }
             ("merge", "into", _) if is_query => enclose_source(&mut tokens, i),
+            ("search" | "cycle", _, _) if i > 0 && tokens[i - 1].token == Token::RParen => {
+                traversal::rewrite(&mut tokens, i);
+            }
+            ("grouping", "sets", _) if is_paren(&tokens, i + 2) && is_among_sets(&tokens, &open) => {
+                if let Some(close) = conflict::closing(&tokens, i + 2) {
+                    tokens.remove(close);
+                    tokens.drain(i..i + 3);
+                    continue;
+                }
+            }
             ("set", _, _) if is_query => element::rewrite(text, &mut tokens, i + 1),
             ("insert", "into", _) if is_query => element::rewrite_columns(text, &mut tokens, i + 2),
             ("on", "conflict", _) if is_paren(&tokens, i + 2) => conflict::rewrite(text, &mut tokens, i + 2),
@@ -162,14 +173,10 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("using", _, _) if is_paren(&tokens, i + 1) => name_join(&mut tokens, i + 1),
             ("table", _, _) if is_query && begins_query(&tokens, i) => {
                 let span = tokens[i].span;
-                let keyword = |value: &str, keyword| {
-                    let word = Word { value: value.into(), quote_style: None, keyword };
-                    TokenWithSpan::new(Token::Word(word), span)
-                };
                 let select = [
-                    keyword("select", Keyword::SELECT),
+                    keyword("select", Keyword::SELECT, span),
                     TokenWithSpan::new(Token::Mul, span),
-                    keyword("from", Keyword::FROM),
+                    keyword("from", Keyword::FROM, span),
                 ];
                 tokens.splice(i..=i, select);
             }
@@ -205,11 +212,13 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             }
             ("like", "all", _) if is_paren(&tokens, i + 2) => tokens[i].token = Token::DoubleTilde,
             ("ilike", "all", _) if is_paren(&tokens, i + 2) => tokens[i].token = Token::DoubleTildeAsterisk,
-            ("preceding" | "following", _, _) if i > 3 && is_cast_text(&tokens[i - 3..i]) => {
-                let span = tokens[i].span;
-                tokens.insert(i, TokenWithSpan::new(Token::RParen, span));
-                tokens.insert(i - 3, TokenWithSpan::new(Token::LParen, span));
-                i += 2;
+            ("preceding" | "following", _, _) => {
+                if let Some(start) = text_offset(&tokens, i) {
+                    let span = tokens[i].span;
+                    tokens.insert(i, TokenWithSpan::new(Token::RParen, span));
+                    tokens.insert(start, TokenWithSpan::new(Token::LParen, span));
+                    i += 2;
+                }
             }
             ("collation", "for", _) if is_paren(&tokens, i + 2) => {
                 tokens.remove(i + 1);
@@ -321,6 +330,7 @@ fn is_compared_row(tokens: &[TokenWithSpan], star: usize) -> bool {
     let compared = || {
         let next = tokens.get(star + 1).map(|t| &t.token);
         word_at(tokens, star + 1) == "is"
+            || next == Some(&Token::DoubleColon)
             || matches!(
                 next,
                 Some(
@@ -369,9 +379,37 @@ fn move_count(tokens: &mut Vec<TokenWithSpan>, fetch: usize) {
     let span = tokens[start].span;
     let count: Vec<TokenWithSpan> =
         tokens.splice(start..end, [TokenWithSpan::new(counted(), span)]).collect();
-    let limit = Word { value: "limit".into(), quote_style: None, keyword: Keyword::LIMIT };
-    let limit = TokenWithSpan::new(Token::Word(limit), span);
-    tokens.splice(fetch..fetch, std::iter::once(limit).chain(count));
+    let behind = start + if word_at(tokens, start + 2) == "with" { 4 } else { 3 };
+    let mut limit = vec![keyword("limit", Keyword::LIMIT, span)];
+    limit.extend(count);
+    // The crate reads an OFFSET next to the LIMIT only.
+    if word_at(tokens, behind) == "offset" {
+        let end = end_of_offset(tokens, behind);
+        limit.extend(tokens.drain(behind..end));
+    }
+    tokens.splice(fetch..fetch, limit);
+}
+
+/// Where the OFFSET ends that stands behind a FETCH.
+fn end_of_offset(tokens: &[TokenWithSpan], offset: usize) -> usize {
+    let mut depth = 0_usize;
+    let ends = |at: &usize| {
+        match tokens[*at].token {
+            Token::LParen => depth += 1,
+            Token::RParen if depth == 0 => return true,
+            Token::RParen => depth -= 1,
+            _ => {}
+        }
+        depth == 0 && matches!(word_at(tokens, *at), "for" | "on" | "returning")
+    };
+    (offset..tokens.len()).find(ends).unwrap_or(tokens.len())
+}
+
+/// Whether the innermost of the open parentheses is that of GROUPING SETS.
+fn is_among_sets(tokens: &[TokenWithSpan], open: &[usize]) -> bool {
+    open.last().is_some_and(|at| {
+        *at > 1 && (word_at(tokens, at - 2), word_at(tokens, at - 1)) == ("grouping", "sets")
+    })
 }
 
 /// Where ROW or ROWS stands behind the count of FETCH.
@@ -426,6 +464,10 @@ pub(super) fn mark(text: &str, span: Span) -> TokenWithSpan {
     TokenWithSpan::new(Token::Word(word), span)
 }
 
+pub(super) fn keyword(value: &str, keyword: Keyword, span: Span) -> TokenWithSpan {
+    TokenWithSpan::new(Token::Word(Word { value: value.into(), quote_style: None, keyword }), span)
+}
+
 /// Tokens of `EXCLUDE …`.
 fn exclusion(first: &str, second: &str) -> Option<usize> {
     match (first, second) {
@@ -441,14 +483,11 @@ fn mark_partition(tokens: &mut Vec<TokenWithSpan>, at: usize, mark: TokenWithSpa
     let named = !matches!(word_at(tokens, at), "partition" | "order" | "rows" | "range" | "groups")
         && matches!(tokens[at].token, Token::Word(_));
     let at = at + usize::from(named);
-    let keyword = |value: &str, keyword| {
-        TokenWithSpan::new(Token::Word(Word { value: value.into(), quote_style: None, keyword }), span)
-    };
     if word_at(tokens, at) == "partition" {
         tokens.splice(at + 2..at + 2, [mark, TokenWithSpan::new(Token::Comma, span)]);
         return 2;
     }
-    let clause = [keyword("partition", Keyword::PARTITION), keyword("by", Keyword::BY), mark];
+    let clause = [keyword("partition", Keyword::PARTITION, span), keyword("by", Keyword::BY, span), mark];
     tokens.splice(at..at, clause);
     3
 }
@@ -475,12 +514,15 @@ fn ends_list(tokens: &[TokenWithSpan], at: usize) -> bool {
     }
 }
 
-/// `'text'::type`.
-fn is_cast_text(tokens: &[TokenWithSpan]) -> bool {
-    matches!(
-        [&tokens[0].token, &tokens[1].token, &tokens[2].token],
-        [Token::SingleQuotedString(_), Token::DoubleColon, Token::Word(_)]
-    )
+/// Where the offset of a frame begins, if it is `'text'` or `'text'::type`: the crate would take it for an interval.
+fn text_offset(tokens: &[TokenWithSpan], end: usize) -> Option<usize> {
+    let before = tokens.get(end.checked_sub(3)?..end)?;
+    let is_first = matches!(word_at(before, 1), "between" | "and" | "range" | "rows" | "groups");
+    match [&before[0].token, &before[1].token, &before[2].token] {
+        [Token::SingleQuotedString(_), Token::DoubleColon, Token::Word(_)] => Some(end - 3),
+        [_, _, Token::SingleQuotedString(_)] if is_first => Some(end - 1),
+        _ => None,
+    }
 }
 
 /// Makes a word the name of a function.

@@ -65,7 +65,7 @@ struct Found {
     zone_minute: i64,
 }
 
-fn invalid(message: impl Into<String>) -> SqlError {
+pub(super) fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message)
 }
 
@@ -85,6 +85,30 @@ fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>)> {
             break;
         }
         scanner.node(at == 0, node, nodes.get(at + 1))?;
+    }
+    let offset = scanner.found.offset(text)?;
+    Ok((scanner.found.civil(text)?, offset))
+}
+
+/// As `read`, where the text and the template have to match character for character.
+pub(super) fn read_strictly(text: &str, nodes: &[Node]) -> Result<(Civil, Option<i64>)> {
+    let mut scanner = Scanner { whole: text, rest: text, fixed: true, skipped: 0, found: Found::default() };
+    for (at, node) in nodes.iter().enumerate() {
+        match node {
+            _ if scanner.rest.is_empty() => {
+                return Err(invalid("input string is too short for datetime format"));
+            }
+            Node::Space(c) | Node::Separator(c) if !scanner.rest.starts_with(*c) => {
+                return Err(invalid(format!("unmatched format separator \"{c}\"")));
+            }
+            Node::Literal(c) if !scanner.rest.starts_with(*c) => {
+                return Err(invalid(format!("unmatched format character \"{c}\"")));
+            }
+            _ => scanner.node(at == 0, node, nodes.get(at + 1))?,
+        }
+    }
+    if !scanner.rest.chars().all(is_space) {
+        return Err(invalid("trailing characters remain in input string after datetime format"));
     }
     let offset = scanner.found.offset(text)?;
     Ok((scanner.found.civil(text)?, offset))

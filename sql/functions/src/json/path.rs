@@ -1,27 +1,31 @@
-//! jsonpath: the functions and operators over `engine`, which runs a path.
+//! jsonpath: the functions and operators over `engine`, which runs a path. `moment`: its dates and times.
 
 mod engine;
+mod moment;
 mod place;
 
 use super::{stored, tree};
-use crate::Table;
 use crate::args::{boolean, text};
+use crate::{KernelContext, Table};
 use engine::{Failure, Run};
+pub(super) use moment::Zone;
 use sql_types::types::Datum;
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::Path;
 use sql_types::{Result, SqlError, SqlState};
 
 /// Target, path, and where they are given: variables and whether errors of the path's structure are silent.
-struct Call {
+struct Call<'c> {
+    cx: &'c KernelContext<'c>,
+    zone: Zone,
     target: Json,
     path: Path,
     vars: Json,
     silent: bool,
 }
 
-impl Call {
-    fn of(args: &[Datum], silent: bool) -> Result<Call> {
+impl<'c> Call<'c> {
+    fn of(cx: &'c KernelContext<'c>, zone: Zone, args: &[Datum], silent: bool) -> Result<Call<'c>> {
         let vars = args.get(2).map_or(Ok(Json::Object(Vec::new())), tree)?;
         if !matches!(vars, Json::Object(_)) {
             return Err(SqlError::new(
@@ -31,6 +35,8 @@ impl Call {
             .with_detail("Jsonpath parameters should be encoded as key-value pairs of \"vars\" object."));
         }
         Ok(Call {
+            cx,
+            zone,
             target: tree(&args[0])?,
             path: Path::parse(text(&args[1])?)?,
             vars,
@@ -38,10 +44,14 @@ impl Call {
         })
     }
 
+    fn run(&self) -> Run<'_> {
+        Run { cx: self.cx, zone: self.zone, path: &self.path, root: &self.target, vars: &self.vars }
+    }
+
     /// Everything that the path finds; up to the error when errors are silent.
     fn found(&self) -> Result<Vec<Json>> {
         let mut found = Vec::new();
-        match (Run { path: &self.path, root: &self.target, vars: &self.vars }).collect(&mut found) {
+        match self.run().collect(&mut found) {
             Err(Failure::Hard(error)) => Err(error),
             Err(Failure::Soft(error)) if !self.silent => Err(error),
             _ => Ok(found),
@@ -50,7 +60,7 @@ impl Call {
 
     /// Whether the path finds anything; NULL after a silent error.
     fn exists(&self) -> Result<Datum> {
-        match (Run { path: &self.path, root: &self.target, vars: &self.vars }).exists() {
+        match self.run().exists() {
             Ok(found) => Ok(Datum::Bool(found)),
             Err(Failure::Soft(_)) if self.silent => Ok(Datum::Null),
             Err(Failure::Soft(error) | Failure::Hard(error)) => Err(error),
@@ -72,27 +82,27 @@ impl Call {
 }
 
 /// The rows of `jsonb_path_query`.
-pub(super) fn query(args: &[Datum]) -> Result<Vec<Datum>> {
-    Call::of(args, false)?.found()?.iter().map(stored).collect()
+pub(super) fn query(cx: &KernelContext<'_>, zone: Zone, args: &[Datum]) -> Result<Vec<Datum>> {
+    Call::of(cx, zone, args, false)?.found()?.iter().map(stored).collect()
 }
 
-fn query_array(args: &[Datum]) -> Result<Datum> {
-    stored(&Json::Array(Call::of(args, false)?.found()?))
+fn query_array(cx: &KernelContext<'_>, zone: Zone, args: &[Datum]) -> Result<Datum> {
+    stored(&Json::Array(Call::of(cx, zone, args, false)?.found()?))
 }
 
-fn query_first(args: &[Datum]) -> Result<Datum> {
-    Call::of(args, false)?.found()?.first().map_or(Ok(Datum::Null), stored)
+fn query_first(cx: &KernelContext<'_>, zone: Zone, args: &[Datum]) -> Result<Datum> {
+    Call::of(cx, zone, args, false)?.found()?.first().map_or(Ok(Datum::Null), stored)
 }
 
 pub(super) const TABLE: Table = &[
-    ("jsonb_path_exists", |_, args| Call::of(args, false)?.exists()),
-    ("jsonb_path_exists_tz", |_, args| Call::of(args, false)?.exists()),
-    ("jsonb_path_exists_opr", |_, args| Call::of(args, true)?.exists()),
-    ("jsonb_path_match", |_, args| Call::of(args, false)?.matches()),
-    ("jsonb_path_match_tz", |_, args| Call::of(args, false)?.matches()),
-    ("jsonb_path_match_opr", |_, args| Call::of(args, true)?.matches()),
-    ("jsonb_path_query_array", |_, args| query_array(args)),
-    ("jsonb_path_query_array_tz", |_, args| query_array(args)),
-    ("jsonb_path_query_first", |_, args| query_first(args)),
-    ("jsonb_path_query_first_tz", |_, args| query_first(args)),
+    ("jsonb_path_exists", |cx, args| Call::of(cx, Zone::Refused, args, false)?.exists()),
+    ("jsonb_path_exists_tz", |cx, args| Call::of(cx, Zone::Session, args, false)?.exists()),
+    ("jsonb_path_exists_opr", |cx, args| Call::of(cx, Zone::Refused, args, true)?.exists()),
+    ("jsonb_path_match", |cx, args| Call::of(cx, Zone::Refused, args, false)?.matches()),
+    ("jsonb_path_match_tz", |cx, args| Call::of(cx, Zone::Session, args, false)?.matches()),
+    ("jsonb_path_match_opr", |cx, args| Call::of(cx, Zone::Refused, args, true)?.matches()),
+    ("jsonb_path_query_array", |cx, args| query_array(cx, Zone::Refused, args)),
+    ("jsonb_path_query_array_tz", |cx, args| query_array(cx, Zone::Session, args)),
+    ("jsonb_path_query_first", |cx, args| query_first(cx, Zone::Refused, args)),
+    ("jsonb_path_query_first_tz", |cx, args| query_first(cx, Zone::Session, args)),
 ];

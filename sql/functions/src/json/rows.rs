@@ -1,5 +1,6 @@
 //! json and jsonb values as rows: elements, members, and records of named columns.
 
+use super::path::{Zone, query};
 use super::{as_text, printed, stored, tree};
 use crate::args::invalid;
 use crate::set::{Rows, SetTable, rows};
@@ -136,6 +137,13 @@ fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: Source<'_>) -> Result<Da
         _ => {
             if let (Some(element), Shape::Array(items)) = (cx.io().array_element(ty.oid), shape_of(&value)?) {
                 return array_of(cx, TypeRef::of(element).with_typmod(ty.typmod), items);
+            }
+            // A domain looks at what its base type has read.
+            if let Some(base) = cx.caller.domain_base(ty.oid)
+                && (cx.io().array_element(base.oid).is_some() || cx.caller.row_shape(base.oid).is_some())
+            {
+                let read = value_of(cx, base, value)?;
+                return cx.caller.check_domain(ty.oid, &read).map(|()| read);
             }
             match (cx.caller.row_shape(ty.oid), value.text()?) {
                 // A row type's own text form does as well.
@@ -381,6 +389,6 @@ pub(crate) const SETS: SetTable = &[
     ("jsonb_to_record", |cx, args| to_record(cx, args, "jsonb_to_record")),
     ("json_to_recordset", |cx, args| to_recordset(cx, args, "json_to_recordset")),
     ("jsonb_to_recordset", |cx, args| to_recordset(cx, args, "jsonb_to_recordset")),
-    ("jsonb_path_query", |_, args| super::path::query(args).map(rows)),
-    ("jsonb_path_query_tz", |_, args| super::path::query(args).map(rows)),
+    ("jsonb_path_query", |cx, args| query(cx, Zone::Refused, args).map(rows)),
+    ("jsonb_path_query_tz", |cx, args| query(cx, Zone::Session, args).map(rows)),
 ];

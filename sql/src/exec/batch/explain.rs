@@ -262,7 +262,9 @@ impl Printer<'_> {
 
     /// Operators of our own, and those without a name in PostgreSQL.
     fn other(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<Node> {
-        let mut node = Node::new(&described(plan));
+        let title = described(plan);
+        let mut node = Node::new(title.split_once(" on ").map_or(&title[..], |(kind, _)| kind));
+        node.title = title;
         for child in plan.children() {
             node = node.over(self.node(child)?);
         }

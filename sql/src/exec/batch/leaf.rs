@@ -61,8 +61,8 @@ pub(super) enum Source {
     },
     Shared(Arc<SharedPlan>),
     WorkTable(Arc<WorkTable>),
-    /// Rows that are there already.
-    Rows(Arc<Vec<Vec<Datum>>>),
+    /// Rows that are there already, and the query of WITH that gave them.
+    Rows(Arc<Vec<Vec<Datum>>>, Option<String>),
     Virtual(Arc<VirtualRead>),
 }
 
@@ -170,7 +170,7 @@ impl TableProvider for Leaf {
             Source::Functions { calls, ordinality } => {
                 LeafSource::Functions { calls: calls.clone(), ordinality: *ordinality, kept }
             }
-            Source::Rows(rows) => LeafSource::Rows { rows: rows.clone(), kept },
+            Source::Rows(rows, cte) => LeafSource::Rows { rows: rows.clone(), cte: cte.clone(), kept },
             Source::Virtual(read) => LeafSource::Virtual { read: read.clone(), kept },
         };
         Ok(Arc::new(LeafExec::new(source, columns, self.env.clone())))
@@ -184,7 +184,7 @@ enum LeafSource {
     Functions { calls: Arc<Vec<SetFunction>>, ordinality: bool, kept: Vec<usize> },
     Shared { shared: Arc<Shared>, kept: Vec<usize> },
     WorkTable { table: Arc<WorkTable>, kept: Vec<usize> },
-    Rows { rows: Arc<Vec<Vec<Datum>>>, kept: Vec<usize> },
+    Rows { rows: Arc<Vec<Vec<Datum>>>, cte: Option<String>, kept: Vec<usize> },
     Virtual { read: Arc<VirtualRead>, kept: Vec<usize> },
 }
 
@@ -217,11 +217,12 @@ pub(super) fn properties_of(schema: SchemaRef) -> PlanProperties {
 impl DisplayAs for LeafExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.source {
-            LeafSource::Values { rows, .. } => write!(f, "Values: {} rows", rows.len()),
-            LeafSource::Functions { .. } => f.write_str("Function scan"),
-            LeafSource::Shared { .. } => f.write_str("CTE scan"),
-            LeafSource::WorkTable { .. } => f.write_str("Work table scan"),
-            LeafSource::Rows { .. } => f.write_str("Given rows"),
+            LeafSource::Values { .. } => f.write_str("Values Scan"),
+            LeafSource::Functions { .. } => f.write_str("Function Scan"),
+            LeafSource::Shared { .. } => f.write_str("CTE Scan"),
+            LeafSource::WorkTable { .. } => f.write_str("WorkTable Scan"),
+            LeafSource::Rows { cte: Some(name), .. } => write!(f, "CTE Scan on {name}"),
+            LeafSource::Rows { cte: None, .. } => f.write_str("Result"),
             LeafSource::Virtual { .. } => f.write_str("Virtual table"),
         }
     }
@@ -269,7 +270,9 @@ impl ExecutionPlan for LeafExec {
                 let state = FunctionScan { rows, kept: kept.clone(), env, builder };
                 adapt(schema, stream::try_unfold(state, |scan| std::future::ready(scan.next())))
             }
-            LeafSource::Rows { rows, kept } => adapt(schema, stream::iter([rows_batch(rows, kept, builder)])),
+            LeafSource::Rows { rows, kept, .. } => {
+                adapt(schema, stream::iter([rows_batch(rows, kept, builder)]))
+            }
             LeafSource::Virtual { read, kept } => {
                 let (read, kept) = (read.clone(), kept.clone());
                 let batch = async move { read.batch(&kept, &env, &params, builder).await };

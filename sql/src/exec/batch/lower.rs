@@ -103,6 +103,8 @@ pub(super) struct Lowered {
 enum Cte {
     /// Read at most once: planned where it is read, among the frames of its definition.
     Inline(Arc<Query>, usize),
+    /// The same for one that reads itself: its rounds come as they are asked for, and a LIMIT ends them.
+    Recursive(Arc<Query>, usize),
     Shared(Arc<SharedPlan>, Vec<PlanColumn>),
     /// The recursive CTE whose body is being planned.
     Work(Arc<WorkTable>, Vec<PlanColumn>),
@@ -220,18 +222,35 @@ impl Lowerer {
             let readers = readers(query, index as u32);
             let planned = if readers == 0 {
                 None
-            } else if cte.recursive && reads_work_table(body) && readers > 1 {
+            } else if cte.recursive && readers > 1 {
                 let lowered = self.recursive(body, index)?;
-                Some(Cte::Shared(SharedPlan::new(lowered.plan, self.env.clone()), lowered.columns))
+                Some(self.shared(lowered, body))
+            } else if cte.recursive {
+                Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
             } else if readers > 1 && cte.materialized != Some(false) || cte.materialized == Some(true) {
                 let lowered = self.query(body)?;
-                Some(Cte::Shared(SharedPlan::new(lowered.plan, self.env.clone()), lowered.columns))
+                Some(self.shared(lowered, body))
             } else {
                 Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
             };
             self.frames[here].push(planned);
         }
         Ok(())
+    }
+
+    /// Inside of a recursive term, what reads other CTEs is computed again in every round.
+    fn shared(&self, lowered: Lowered, body: &Query) -> Cte {
+        let mut reads_ctes = false;
+        body.for_each_query(0, &mut |query, depth| {
+            reads_ctes |= query.ranges.iter().any(|entry| {
+                matches!(entry.kind, FromKind::Cte { levels_up, .. } | FromKind::WorkTable { levels_up, .. } if levels_up > depth)
+            });
+        });
+        let around = self.frames.iter().flatten().filter_map(|cte| match cte {
+            Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
+            _ => None,
+        });
+        Cte::Shared(SharedPlan::new(lowered.plan, self.env.clone(), around.collect()), lowered.columns)
     }
 
     /// Select list, DISTINCT, ORDER BY, LIMIT.
@@ -454,16 +473,4 @@ fn count_readers(query: &Query, depth: u16, wanted: u32) -> usize {
         Ok(())
     });
     count + if visited.is_ok() { inner } else { 0 }
-}
-
-/// Whether the body of a CTE reads itself.
-fn reads_work_table(query: &Query) -> bool {
-    let in_ranges = query.ranges.iter().any(|entry| match &entry.kind {
-        FromKind::WorkTable { .. } => true,
-        FromKind::Subquery { query, .. } => reads_work_table(query),
-        _ => false,
-    });
-    let in_sides =
-        query.set_op.as_ref().is_some_and(|s| reads_work_table(&s.left) || reads_work_table(&s.right));
-    in_ranges || in_sides
 }

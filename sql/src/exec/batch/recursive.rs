@@ -124,7 +124,7 @@ impl RecursiveExec {
 
 impl DisplayAs for RecursiveExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Recursive union")
+        f.write_str("Recursive Union")
     }
 }
 

@@ -15,24 +15,36 @@ use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_state
 use futures::StreamExt;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{Mutex, OnceCell};
 
 /// A result that several places of a query read: planned once, by the first of them.
 pub(super) struct SharedPlan {
     pub(super) logical: LogicalPlan,
     pub(super) env: Arc<QueryEnv>,
+    /// Work tables whose rows it may depend on.
+    around: Vec<Arc<WorkTable>>,
     planned: OnceCell<Arc<Shared>>,
 }
 
 impl SharedPlan {
-    pub(super) fn new(logical: LogicalPlan, env: Arc<QueryEnv>) -> Arc<SharedPlan> {
-        Arc::new(SharedPlan { logical, env, planned: OnceCell::new() })
+    pub(super) fn new(
+        logical: LogicalPlan,
+        env: Arc<QueryEnv>,
+        around: Vec<Arc<WorkTable>>,
+    ) -> Arc<SharedPlan> {
+        Arc::new(SharedPlan { logical, env, around, planned: OnceCell::new() })
     }
 
     pub(super) async fn plan(&self, state: &dyn Session) -> DfResult<Arc<Shared>> {
         let plan = self.planned.get_or_try_init(|| async {
             let plan = state.create_physical_plan(&self.logical).await?;
-            Ok(Arc::new(Shared { plan, env: self.env.clone(), result: Mutex::new(None) }))
+            Ok(Arc::new(Shared {
+                plan,
+                env: self.env.clone(),
+                around: self.around.clone(),
+                result: Mutex::new(None),
+            }))
         });
         plan.await.cloned()
     }
@@ -48,12 +60,15 @@ impl fmt::Debug for SharedPlan {
 pub(super) struct Shared {
     plan: Arc<dyn ExecutionPlan>,
     env: Arc<QueryEnv>,
+    around: Vec<Arc<WorkTable>>,
     result: Mutex<Option<Computed>>,
 }
 
 struct Computed {
     /// The parameters it was computed for: in a correlated subquery they change.
     params: Arc<[Datum]>,
+    /// The rounds that the work tables around it had seen by then.
+    rounds: u64,
     batches: Arc<Vec<RecordBatch>>,
     _memory: MemoryReservation,
 }
@@ -63,7 +78,9 @@ impl Shared {
     pub(super) async fn batches(&self, context: Arc<TaskContext>) -> DfResult<Arc<Vec<RecordBatch>>> {
         let mut result = self.result.lock().await;
         let params = self.env.params();
+        let rounds: u64 = self.around.iter().map(|table| table.rounds.load(Ordering::Relaxed)).sum();
         if let Some(computed) = &*result
+            && computed.rounds == rounds
             && Arc::ptr_eq(&computed.params, &params)
         {
             return Ok(computed.batches.clone());
@@ -79,7 +96,7 @@ impl Shared {
             batches.push(batch);
         }
         let batches = Arc::new(batches);
-        *result = Some(Computed { params, batches: batches.clone(), _memory: memory });
+        *result = Some(Computed { params, rounds, batches: batches.clone(), _memory: memory });
         Ok(batches)
     }
 }
@@ -92,14 +109,18 @@ impl fmt::Debug for Shared {
 
 /// The rows of a recursive CTE's last round.
 #[derive(Debug, Default)]
-pub(super) struct WorkTable(parking_lot::Mutex<Vec<RecordBatch>>);
+pub(super) struct WorkTable {
+    batches: parking_lot::Mutex<Vec<RecordBatch>>,
+    rounds: AtomicU64,
+}
 
 impl WorkTable {
     pub(super) fn batches(&self) -> Vec<RecordBatch> {
-        self.0.lock().clone()
+        self.batches.lock().clone()
     }
 
     pub(super) fn set(&self, batches: Vec<RecordBatch>) {
-        *self.0.lock() = batches;
+        *self.batches.lock() = batches;
+        self.rounds.fetch_add(1, Ordering::Relaxed);
     }
 }

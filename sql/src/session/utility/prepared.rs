@@ -3,10 +3,12 @@
 use super::{Outcome, done};
 use crate::bind::Names;
 use crate::exec::access::{Progress, RowSink};
+use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::parse::lexer::{end_of, offset_of, tokens};
-use crate::parse::{self, Body, Explain, SessionStatement, Statement};
+use crate::parse::{self, Body, Definition, Explain, SessionStatement, Statement};
 use crate::plan::prepare::resolve_type;
+use crate::quote::quote_literal;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::{run, statements};
@@ -72,14 +74,21 @@ impl Session {
     }
 
     /// What EXPLAIN is to show of EXECUTE and DECLARE: the statement behind them, with its parameters' values in their
-    /// places. `None`: it has a statement of its own.
+    /// places. The same for CREATE TABLE AS EXECUTE. `None`: it has a statement of its own.
     pub(in crate::session) fn explained(
         &mut self,
         statement: &Statement,
-        info: &SessionInfo,
+        info: &Arc<SessionInfo>,
     ) -> Result<Option<Statement>> {
-        let Body::Explain(explain) = &statement.body else { return Ok(None) };
-        let Body::Session(session) = &explain.statement.body else { return Ok(None) };
+        let Body::Explain(explain) = &statement.body else { return self.created_from(statement, info) };
+        let around = |inner: Statement| {
+            let nesting = inner.nesting.max(statement.nesting);
+            let explain = Explain { statement: inner, ..Explain::clone(explain) };
+            Statement { body: Body::Explain(Box::new(explain)), nesting, ..statement.clone() }
+        };
+        let Body::Session(session) = &explain.statement.body else {
+            return Ok(self.created_from(&explain.statement, info)?.map(around));
+        };
         let inner = match &**session {
             SessionStatement::Declare { statement, .. } => Statement::clone(statement),
             SessionStatement::Execute { name, args } => {
@@ -93,9 +102,44 @@ impl Session {
             }
             _ => return Ok(None),
         };
-        let nesting = inner.nesting.max(statement.nesting);
-        let explain = Explain { statement: inner, ..Explain::clone(explain) };
-        Ok(Some(Statement { body: Body::Explain(Box::new(explain)), nesting, ..statement.clone() }))
+        Ok(Some(around(inner)))
+    }
+
+    /// CREATE TABLE AS EXECUTE with the prepared query, whose arguments are computed once.
+    fn created_from(&mut self, statement: &Statement, info: &Arc<SessionInfo>) -> Result<Option<Statement>> {
+        let Body::Definition(definition) = &statement.body else { return Ok(None) };
+        let Definition::CreateTableAs(create) = &**definition else { return Ok(None) };
+        let Body::Session(session) = &create.query.body else { return Ok(None) };
+        let SessionStatement::Execute { name, args } = &**session else { return Ok(None) };
+        if create.materialized {
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"EXECUTE\"")
+                .at(create.query.range.start));
+        }
+        let prepared = self.statement_again(name)?;
+        check_count(name, args.len(), prepared.params.len())?;
+        let is_query = |query: &&Statement| matches!(&query.body, Body::Bindable(tree) if matches!(**tree, sqlparser::ast::Statement::Query(_)));
+        let (Some(query), Some(columns)) = (prepared.statement.as_ref().filter(is_query), &prepared.columns)
+        else {
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT"));
+        };
+        let literal = |(arg, ty): (&sqlparser::ast::Expr, &Oid)| -> Result<String> {
+            let (base, value) = run::constant(&info.catalog, info, &value_text(arg, *ty, info))?;
+            let text = CallContext::new(info, &info.catalog).io().to_text(base, &value);
+            let text = text.map_or_else(|| "NULL".to_owned(), |text| quote_literal(&text));
+            Ok(format!("CAST({text} AS {})", Names { catalog: &info.catalog, session: info }.type_shown(*ty)))
+        };
+        let values = args.iter().zip(&prepared.params).map(literal).collect::<Result<Vec<_>>>()?;
+        let text = with_values(&query.text[query.range.clone()], &values)?;
+        let mut create = create.clone();
+        *create.query = parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
+        let unnamed = columns.iter().skip(create.columns.len());
+        create
+            .columns
+            .extend(unnamed.map(|column| sqlparser::ast::Ident::with_quote('"', column.name.clone())));
+        Ok(Some(Statement {
+            body: Body::Definition(Box::new(Definition::CreateTableAs(create))),
+            ..statement.clone()
+        }))
     }
 
     pub(super) fn deallocate(&mut self, name: Option<&str>) -> Result<Outcome> {

@@ -9,6 +9,7 @@ use crate::cursor::Cursor;
 use crate::place::check_tablespace;
 use crate::words::OnCommit;
 use crate::{Body, Statement, statement};
+use sql_types::quote::quote_identifier;
 use sql_types::{Result, SqlError};
 use sqlparser::ast::ColumnOption;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -43,6 +44,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         Some(database(c)?)
     } else if c.take(&["view"]) {
         Some(view(c, or_replace, temporary)?)
+    } else if c.take(&["recursive", "view"]) {
+        Some(recursive_view(c, or_replace, temporary)?)
     } else if c.take(&["materialized", "view"]) {
         Some(Definition::CreateTableAs(CreateTableAs { materialized: true, ..table_as(c)? }))
     } else if c.word() == Some("table") && is_from_query(c) {
@@ -168,6 +171,26 @@ fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definit
     Ok(Definition::CreateView(CreateView { name, or_replace, temporary, columns, options, query }))
 }
 
+/// A view whose query is the only one of a WITH RECURSIVE, under the view's name.
+fn recursive_view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definition> {
+    let start = c.at;
+    let name = c.qualified()?.pop().unwrap_or_default();
+    c.expect_token(&Token::LParen)?;
+    let columns: Vec<String> = c.names()?.iter().map(|column| quote_identifier(column)).collect();
+    c.at = start;
+    let mut definition = view(c, or_replace, temporary)?;
+    if let Definition::CreateView(CreateView { query, .. }) = &mut definition {
+        let (name, columns) = (quote_identifier(&name), columns.join(", "));
+        let head = format!("WITH RECURSIVE {name}({columns}) AS (");
+        // The query keeps its place in the text, for errors.
+        let blanks = " ".repeat(query.range.start.saturating_sub(head.len()));
+        let text =
+            format!("{blanks}{head}{}) SELECT {columns} FROM {name}", &query.text[query.range.clone()]);
+        **query = crate::parse(&text)?.pop().ok_or_else(|| c.error())?;
+    }
+    Ok(definition)
+}
+
 /// `[(a, b)]`.
 fn column_names(c: &mut Cursor<'_>) -> Result<Vec<sqlparser::ast::Ident>> {
     if !c.take_token(&Token::LParen) {
@@ -204,9 +227,6 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
         check_tablespace(&c.label()?)?;
     }
     c.expect(&["as"])?;
-    if c.word() == Some("execute") {
-        return Err(sql_types::SqlError::not_built("CREATE TABLE AS EXECUTE"));
-    }
     let word = |from_end: usize| {
         let at = c.tokens.len().checked_sub(from_end)?;
         match &c.tokens[at].token {
@@ -219,7 +239,11 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
         (_, Some("with"), Some("data")) => (true, 2),
         _ => (true, 0),
     };
-    let query = query(c, c.tokens.len() - tail)?;
+    let end = c.tokens.len() - tail;
+    let query = match c.word() {
+        Some("execute") => Box::new(statement(c.text, c.tokens[c.at..end].to_vec(), c.end)?),
+        _ => query(c, end)?,
+    };
     c.at = c.tokens.len();
     Ok(CreateTableAs {
         name,

@@ -83,6 +83,8 @@ pub enum Step {
     /// `.**{first to last}`; `u32::MAX` is `last`.
     AnyLevel(u32, u32),
     Method(Method),
+    /// `.datetime()`, with its template if it has one.
+    DateTime(Option<String>),
     Filter(Expr),
 }
 
@@ -95,7 +97,6 @@ pub enum Method {
     Ceiling,
     Double,
     KeyValue,
-    DateTime,
 }
 
 impl Method {
@@ -108,7 +109,6 @@ impl Method {
             Method::Ceiling => "ceiling",
             Method::Double => "double",
             Method::KeyValue => "keyvalue",
-            Method::DateTime => "datetime",
         }
     }
 }
@@ -280,6 +280,11 @@ impl Step {
             }
             Step::AnyLevel(first, last) => put(out, &format!(".**{}", levels(*first, *last))),
             Step::Method(method) => put(out, &format!(".{}()", method.name())),
+            Step::DateTime(template) => {
+                put(out, ".datetime(");
+                template.iter().for_each(|template| json::quote(template, out));
+                out.push(b')');
+            }
             Step::Filter(filter) => {
                 put(out, "?(");
                 filter.write(false, out);

@@ -4,7 +4,10 @@
 //! that an error behind it does not count, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants
 //! their elements, and what is missing is nothing; the strict mode reports both.
 
+use super::moment::{self, Zone};
 use super::place;
+use crate::KernelContext;
+use crate::format::{Moment, Template};
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::{Expr, Method, Operator, Path, Step};
 use sql_types::types::{Numeric, float};
@@ -26,7 +29,24 @@ enum Flow {
     Enough,
 }
 
-type Sink<'s> = &'s mut dyn FnMut(&Json) -> Found<Flow>;
+/// What a path finds. A date or time has its text for a value.
+#[derive(Clone, Copy)]
+struct Item<'j> {
+    value: &'j Json,
+    moment: Option<Moment>,
+}
+
+fn plain(value: &Json) -> Item<'_> {
+    Item { value, moment: None }
+}
+
+/// An item that is kept.
+type Kept = (Json, Option<Moment>);
+
+type Sink<'s> = &'s mut dyn FnMut(Item<'_>) -> Found<Flow>;
+
+/// A sink for the values inside of a container.
+type Values<'s> = &'s mut dyn FnMut(&Json) -> Found<Flow>;
 
 fn soft(code: SqlState, message: impl Into<String>) -> Failure {
     Failure::Soft(SqlError::new(code, message))
@@ -34,6 +54,8 @@ fn soft(code: SqlState, message: impl Into<String>) -> Failure {
 
 /// One run: the path, the value that `$` is, and the variables.
 pub(super) struct Run<'a> {
+    pub(super) cx: &'a KernelContext<'a>,
+    pub(super) zone: Zone,
     pub(super) path: &'a Path,
     pub(super) root: &'a Json,
     pub(super) vars: &'a Json,
@@ -43,7 +65,7 @@ pub(super) struct Run<'a> {
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     /// `@`
-    current: &'a Json,
+    current: Item<'a>,
     /// The length of the array whose subscripts are being computed.
     length: Option<usize>,
     /// Missing members and wrong kinds are nothing.
@@ -56,9 +78,9 @@ type Truth = Option<bool>;
 impl Run<'_> {
     /// Puts everything that is found into a list.
     pub(super) fn collect(&self, found: &mut Vec<Json>) -> Found<()> {
-        let scope = Scope { current: self.root, length: None, lenient: self.path.lax };
+        let scope = Scope { current: plain(self.root), length: None, lenient: self.path.lax };
         self.walk(&self.path.root, scope, &mut |item| {
-            found.push(item.clone());
+            found.push(item.value.clone());
             Ok(Flow::More)
         })?;
         Ok(())
@@ -66,14 +88,14 @@ impl Run<'_> {
 
     /// Whether anything is found. The strict mode looks at everything, for errors.
     pub(super) fn exists(&self) -> Found<bool> {
-        let scope = Scope { current: self.root, length: None, lenient: self.path.lax };
+        let scope = Scope { current: plain(self.root), length: None, lenient: self.path.lax };
         self.finds(&self.path.root, scope)
     }
 
     fn finds(&self, expr: &Expr, scope: Scope<'_>) -> Found<bool> {
         // Where only the existence of a signed number matters, what is none is passed over.
         if let (true, Expr::Plus(inner) | Expr::Minus(inner)) = (self.path.lax, expr) {
-            return Ok(self.unwrapped(inner, scope)?.iter().any(|item| matches!(item, Json::Number(_))));
+            return Ok(self.unwrapped(inner, scope)?.iter().any(|item| matches!(item.0, Json::Number(_))));
         }
         let mut any = false;
         self.walk(expr, scope, &mut |_| {
@@ -85,26 +107,26 @@ impl Run<'_> {
 
     fn walk(&self, expr: &Expr, scope: Scope<'_>, sink: Sink<'_>) -> Found<Flow> {
         match expr {
-            Expr::Null => sink(&Json::Null),
-            Expr::Bool(value) => sink(&Json::Bool(*value)),
-            Expr::Number(value) => sink(&Json::Number(value.clone())),
-            Expr::Text(text) => sink(&Json::String(text.clone())),
-            Expr::Variable(name) => sink(self.variable(name)?),
-            Expr::Root => sink(self.root),
+            Expr::Null => sink(plain(&Json::Null)),
+            Expr::Bool(value) => sink(plain(&Json::Bool(*value))),
+            Expr::Number(value) => sink(plain(&Json::Number(value.clone()))),
+            Expr::Text(text) => sink(plain(&Json::String(text.clone()))),
+            Expr::Variable(name) => sink(plain(self.variable(name)?)),
+            Expr::Root => sink(plain(self.root)),
             Expr::Current => sink(scope.current),
             Expr::Last => match scope.length {
-                Some(length) => sink(&Json::Number(Numeric::from_i64(length as i64 - 1))),
+                Some(length) => sink(plain(&Json::Number(Numeric::from_i64(length as i64 - 1)))),
                 None => Err(Failure::Hard(SqlError::internal("LAST outside of an array subscript"))),
             },
             Expr::Steps(head, steps) => {
                 self.walk(head, scope, &mut |item| self.steps(steps, item, scope, self.path.lax, sink))
             }
             Expr::Binary(operator, left, right) if is_arithmetic(*operator) => {
-                sink(&Json::Number(self.arithmetic(*operator, left, right, scope)?))
+                sink(plain(&Json::Number(self.arithmetic(*operator, left, right, scope)?)))
             }
             Expr::Plus(inner) | Expr::Minus(inner) => {
                 let minus = matches!(expr, Expr::Minus(_));
-                for item in self.unwrapped(inner, scope)? {
+                for (item, _) in self.unwrapped(inner, scope)? {
                     let Json::Number(number) = item else {
                         let sign = if minus { "-" } else { "+" };
                         return Err(soft(
@@ -113,13 +135,13 @@ impl Run<'_> {
                         ));
                     };
                     let number = if minus { number.negate() } else { number };
-                    if sink(&Json::Number(number))? == Flow::Enough {
+                    if sink(plain(&Json::Number(number)))? == Flow::Enough {
                         return Ok(Flow::Enough);
                     }
                 }
                 Ok(Flow::More)
             }
-            predicate => sink(&self.truth(predicate, scope)?.map_or(Json::Null, Json::Bool)),
+            predicate => sink(plain(&self.truth(predicate, scope)?.map_or(Json::Null, Json::Bool))),
         }
     }
 
@@ -132,12 +154,14 @@ impl Run<'_> {
     }
 
     /// The items of an expression, arrays replaced by their elements in the lax mode.
-    fn unwrapped(&self, expr: &Expr, scope: Scope<'_>) -> Found<Vec<Json>> {
+    fn unwrapped(&self, expr: &Expr, scope: Scope<'_>) -> Found<Vec<Kept>> {
         let mut found = Vec::new();
         self.walk(expr, scope, &mut |item| {
-            match item {
-                Json::Array(items) if self.path.lax => found.extend(items.iter().cloned()),
-                item => found.push(item.clone()),
+            match item.value {
+                Json::Array(items) if self.path.lax => {
+                    found.extend(items.iter().map(|item| (item.clone(), None)))
+                }
+                value => found.push((value.clone(), item.moment)),
             }
             Ok(Flow::More)
         })?;
@@ -146,7 +170,7 @@ impl Run<'_> {
 
     fn arithmetic(&self, operator: Operator, left: &Expr, right: &Expr, scope: Scope<'_>) -> Found<Numeric> {
         let operand = |side: &str, expr: &Expr| match &self.unwrapped(expr, scope)?[..] {
-            [Json::Number(number)] => Ok(number.clone()),
+            [(Json::Number(number), _)] => Ok(number.clone()),
             _ => Err(soft(
                 SqlState::SINGLETON_SQL_JSON_ITEM_REQUIRED,
                 format!(
@@ -170,13 +194,13 @@ impl Run<'_> {
     fn steps(
         &self,
         steps: &[Step],
-        item: &Json,
+        found: Item<'_>,
         scope: Scope<'_>,
         unwrap: bool,
         sink: Sink<'_>,
     ) -> Found<Flow> {
-        let Some((step, rest)) = steps.split_first() else { return sink(item) };
-        let lax = self.path.lax;
+        let Some((step, rest)) = steps.split_first() else { return sink(found) };
+        let (item, lax) = (found.value, self.path.lax);
         let wants_elements = !matches!(
             step,
             Step::AnyElement
@@ -185,9 +209,11 @@ impl Run<'_> {
                 | Step::Method(Method::Type | Method::Size)
         );
         if let (true, true, Json::Array(items)) = (unwrap, wants_elements, item) {
-            return each(items, &mut |item| self.steps(steps, item, scope, false, sink));
+            return each(items, &mut |item| self.steps(steps, plain(item), scope, false, sink));
         }
-        let mut next = |item: &Json| self.steps(rest, item, scope, lax, sink);
+        // Steps that hand on the item itself hand on its meaning too.
+        let same = |value: &Json| found.moment.filter(|_| std::ptr::eq(value, item));
+        let mut next = |value: &Json| self.steps(rest, Item { value, moment: same(value) }, scope, lax, sink);
         match (step, item) {
             (Step::Key(key), Json::Object(members)) => match members.iter().find(|(own, _)| own == key) {
                 Some((_, value)) => next(value),
@@ -216,14 +242,15 @@ impl Run<'_> {
             },
             (Step::AnyLevel(first, last), item) => {
                 let scope = Scope { lenient: true, ..scope };
-                let mut next = |item: &Json| self.steps(rest, item, scope, lax, sink);
+                let mut next =
+                    |value: &Json| self.steps(rest, Item { value, moment: same(value) }, scope, lax, sink);
                 if *first == 0 && next(item)? == Flow::Enough {
                     return Ok(Flow::Enough);
                 }
                 if *last == 0 { Ok(Flow::More) } else { levels(item, 1, (*first, *last), &mut next) }
             }
             (Step::Filter(filter), item) => {
-                let inner = Scope { current: item, ..scope };
+                let inner = Scope { current: found, ..scope };
                 match self.truth(filter, inner)? {
                     Some(true) => next(item),
                     _ => Ok(Flow::More),
@@ -239,7 +266,12 @@ impl Run<'_> {
                     ]))
                 })
             }
-            (Step::Method(method), item) => match self.method(*method, item, scope)? {
+            (Step::DateTime(template), _) => {
+                let moment = datetime(found, template.as_deref())?;
+                let value = &Json::String(moment::shown(self.cx, moment));
+                self.steps(rest, Item { value, moment: Some(moment) }, scope, lax, sink)
+            }
+            (Step::Method(method), _) => match self.method(*method, found, scope)? {
                 Some(value) => next(&value),
                 None => Ok(Flow::More),
             },
@@ -251,7 +283,7 @@ impl Run<'_> {
         subscripts: &[(Expr, Option<Expr>)],
         items: &[Json],
         scope: Scope<'_>,
-        next: Sink<'_>,
+        next: Values<'_>,
     ) -> Found<Flow> {
         let inner = Scope { length: Some(items.len()), ..scope };
         for (from, to) in subscripts {
@@ -276,7 +308,7 @@ impl Run<'_> {
     fn subscript(&self, expr: &Expr, scope: Scope<'_>) -> Found<i64> {
         let mut found = Vec::new();
         self.walk(expr, scope, &mut |item| {
-            found.push(item.clone());
+            found.push(item.value.clone());
             Ok(Flow::More)
         })?;
         let [Json::Number(number)] = &found[..] else {
@@ -289,11 +321,15 @@ impl Run<'_> {
         })
     }
 
-    fn method(&self, method: Method, item: &Json, scope: Scope<'_>) -> Found<Option<Json>> {
+    fn method(&self, method: Method, found: Item<'_>, scope: Scope<'_>) -> Found<Option<Json>> {
         let wrong = |code, of: &str| {
             soft(code, format!("jsonpath item method .{}() can only be applied to {of}", method.name()))
         };
+        let item = found.value;
         Ok(Some(match (method, item) {
+            (Method::Type, _) if let Some(moment) = found.moment => {
+                Json::String(moment::type_name(moment).to_owned())
+            }
             (Method::Type, item) => Json::String(crate::json::access::type_name(item).to_owned()),
             (Method::Size, Json::Array(items)) => Json::Number(Numeric::from_i64(items.len() as i64)),
             (Method::Size, _) if self.path.lax => Json::Number(Numeric::from_i64(1)),
@@ -302,14 +338,11 @@ impl Run<'_> {
             (Method::Abs, Json::Number(number)) => Json::Number(number.abs()),
             (Method::Floor, Json::Number(number)) => Json::Number(number.floor().map_err(Failure::Soft)?),
             (Method::Ceiling, Json::Number(number)) => Json::Number(number.ceil().map_err(Failure::Soft)?),
-            (Method::Double, Json::Number(_) | Json::String(_)) => double(item)?,
+            (Method::Double, Json::Number(_) | Json::String(_)) if found.moment.is_none() => double(item)?,
             (Method::Double, _) => {
                 return Err(wrong(SqlState::NON_NUMERIC_SQL_JSON_ITEM, "a string or numeric value"));
             }
             (Method::KeyValue, _) => return Err(wrong(SqlState::SQL_JSON_OBJECT_NOT_FOUND, "an object")),
-            (Method::DateTime, _) => {
-                return Err(Failure::Hard(SqlError::not_built("the jsonpath method datetime()")));
-            }
             _ => return Err(wrong(SqlState::NON_NUMERIC_SQL_JSON_ITEM, "a numeric value")),
         }))
     }
@@ -341,21 +374,48 @@ impl Run<'_> {
             Expr::Exists(inner) => known(self.finds(inner, scope)),
             Expr::LikeRegex { value, pattern, flags } => {
                 self.any_pair(value, None, scope, &|value, _| match value {
-                    Json::String(text) => sql_types::regex::like_regex(pattern, flags, text).ok(),
-                    _ => None,
+                    (Json::String(text), None) => Ok(sql_types::regex::like_regex(pattern, flags, text).ok()),
+                    _ => Ok(None),
                 })
             }
             Expr::Binary(Operator::StartsWith, left, right) => {
                 self.any_pair(left, Some(right), scope, &|left, right| match (left, right) {
-                    (Json::String(text), Json::String(start)) => Some(text.starts_with(start.as_str())),
-                    _ => None,
+                    ((Json::String(text), None), (Json::String(start), None)) => {
+                        Ok(Some(text.starts_with(start.as_str())))
+                    }
+                    _ => Ok(None),
                 })
             }
             Expr::Binary(operator, left, right) => {
-                self.any_pair(left, Some(right), scope, &|left, right| compare(*operator, left, right))
+                self.any_pair(left, Some(right), scope, &|left, right| self.compare(*operator, left, right))
             }
             _ => Err(Failure::Hard(SqlError::internal("a jsonpath value where a predicate stands"))),
         }
+    }
+
+    /// Scalars of one kind compare; null with anything else is only unequal; the rest is unknown.
+    fn compare(&self, operator: Operator, left: &Kept, right: &Kept) -> Found<Truth> {
+        let order = match (left, right) {
+            ((Json::Null, _), (Json::Null, _)) => Some(std::cmp::Ordering::Equal),
+            ((Json::Null, _), _) | (_, (Json::Null, _)) => return Ok(Some(operator == Operator::NotEqual)),
+            ((_, Some(a)), (_, Some(b))) => {
+                moment::compare(self.cx, self.zone, *a, *b).map_err(Failure::Hard)?
+            }
+            ((Json::Bool(a), _), (Json::Bool(b), _)) => Some(a.cmp(b)),
+            ((Json::Number(a), _), (Json::Number(b), _)) => Some(a.compare(b)),
+            ((Json::String(a), None), (Json::String(b), None)) => {
+                Some(a.encode_utf16().cmp(b.encode_utf16()))
+            }
+            _ => None,
+        };
+        Ok(order.map(|order| match operator {
+            Operator::Equal => order.is_eq(),
+            Operator::NotEqual => order.is_ne(),
+            Operator::Less => order.is_lt(),
+            Operator::Greater => order.is_gt(),
+            Operator::LessOrEqual => order.is_le(),
+            _ => order.is_ge(),
+        }))
     }
 
     /// Whether a test holds for any pair of items from the two sides. The strict mode looks at all of them: one that
@@ -365,7 +425,7 @@ impl Run<'_> {
         left: &Expr,
         right: Option<&Expr>,
         scope: Scope<'_>,
-        test: &dyn Fn(&Json, &Json) -> Truth,
+        test: &dyn Fn(&Kept, &Kept) -> Found<Truth>,
     ) -> Found<Truth> {
         let items = |expr: &Expr| match self.unwrapped(expr, scope) {
             Ok(items) => Ok(Some(items)),
@@ -373,10 +433,10 @@ impl Run<'_> {
             Err(hard) => Err(hard),
         };
         let Some(lefts) = items(left)? else { return Ok(None) };
-        let Some(rights) = right.map_or(Ok(Some(vec![Json::Null])), items)? else { return Ok(None) };
+        let Some(rights) = right.map_or(Ok(Some(vec![(Json::Null, None)])), items)? else { return Ok(None) };
         let (mut any, mut unknown) = (false, false);
         for pair in lefts.iter().flat_map(|left| rights.iter().map(move |right| (left, right))) {
-            match test(pair.0, pair.1) {
+            match test(pair.0, pair.1)? {
                 Some(true) if self.path.lax => return Ok(Some(true)),
                 Some(true) => any = true,
                 Some(false) => {}
@@ -410,7 +470,7 @@ fn each<T>(items: impl IntoIterator<Item = T>, next: &mut dyn FnMut(T) -> Found<
 }
 
 /// The values inside a container, between two depths; `last` alone means those that contain nothing.
-fn levels(item: &Json, level: u32, (first, last): (u32, u32), next: Sink<'_>) -> Found<Flow> {
+fn levels(item: &Json, level: u32, (first, last): (u32, u32), next: Values<'_>) -> Found<Flow> {
     let children: Vec<&Json> = match item {
         Json::Array(items) => items.iter().collect(),
         Json::Object(members) => members.iter().map(|(_, value)| value).collect(),
@@ -448,22 +508,14 @@ fn double(item: &Json) -> Found<Json> {
     Numeric::from_f64(value).map(Json::Number).map_err(Failure::Soft)
 }
 
-/// Scalars of one kind compare; null with anything else is only unequal; the rest is unknown.
-fn compare(operator: Operator, left: &Json, right: &Json) -> Truth {
-    let order = match (left, right) {
-        (Json::Null, Json::Null) => std::cmp::Ordering::Equal,
-        (Json::Null, _) | (_, Json::Null) => return Some(operator == Operator::NotEqual),
-        (Json::Bool(a), Json::Bool(b)) => a.cmp(b),
-        (Json::Number(a), Json::Number(b)) => a.compare(b),
-        (Json::String(a), Json::String(b)) => a.encode_utf16().cmp(b.encode_utf16()),
-        _ => return None,
+/// `.datetime()`. A template that is wrong is no fault of the value.
+fn datetime(item: Item<'_>, template: Option<&str>) -> Found<Moment> {
+    let (Json::String(text), None) = (item.value, item.moment) else {
+        let message = "jsonpath item method .datetime() can only be applied to a string";
+        return Err(soft(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message));
     };
-    Some(match operator {
-        Operator::Equal => order.is_eq(),
-        Operator::NotEqual => order.is_ne(),
-        Operator::Less => order.is_lt(),
-        Operator::Greater => order.is_gt(),
-        Operator::LessOrEqual => order.is_le(),
-        _ => order.is_ge(),
-    })
+    match template {
+        Some(template) => Template::new(template).map_err(Failure::Hard)?.read(text).map_err(Failure::Soft),
+        None => moment::recognized(text).map_err(Failure::Soft),
+    }
 }

@@ -2,18 +2,18 @@
 //! asked in their order; the rest goes above the joins, for DataFusion to push down.
 
 use super::expr::{is_volatile, ranges};
-use super::lateral::ranges_of;
+use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::nullable::without_constants;
 use super::order::Sizes;
-use super::{Cte, Lowerer, Rel, Scope, reads_work_table};
+use super::{Cte, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
 use crate::exec::batch::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
 use crate::exec::batch::turns::Turns;
 use crate::expr::{compile, table_function};
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
+    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
 };
 use crate::plan::{Access, Indexes, Reached, conjuncts_of, reach, rows_of, rows_passing, table_size};
 use crate::resources::error::from_df;
@@ -60,7 +60,7 @@ impl Lowerer {
             take_inner_conditions(item, &mut cx.conjuncts);
         }
         let from = std::mem::take(&mut query.from);
-        let rel = match self.free_items(&from, query)? {
+        let rel = match free_items(&from, query)? {
             Some(items) => {
                 let mut joined = vec![];
                 for item in items {
@@ -73,7 +73,7 @@ impl Lowerer {
             }
             None => {
                 let mut rel: Option<Rel> = None;
-                for item in &from {
+                for item in lateral_order(&from, query, &cx.conjuncts)? {
                     rel = Some(self.join_item(rel, item, JoinKind::Cross, None, true, query, &mut cx)?);
                 }
                 rel
@@ -128,27 +128,6 @@ impl Lowerer {
         self.named(range, plan, columns, query)
     }
 
-    /// The items of FROM that inner joins connect, for any order; `None` when one of them reads another.
-    fn free_items<'f>(&self, from: &'f [FromItem], query: &Query) -> Result<Option<Vec<&'f FromItem>>> {
-        fn collect<'f>(item: &'f FromItem, out: &mut Vec<&'f FromItem>) {
-            match item {
-                FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on: None, .. } => {
-                    collect(left, out);
-                    collect(right, out);
-                }
-                _ => out.push(item),
-            }
-        }
-        let mut items = vec![];
-        from.iter().for_each(|item| collect(item, &mut items));
-        for item in &items {
-            if self.is_lateral(item, query)? {
-                return Ok(None);
-            }
-        }
-        Ok(Some(items))
-    }
-
     /// Rows for which every conjunct is true.
     pub(super) fn filter(&self, rel: Rel, conjuncts: &[Expr]) -> Result<Rel> {
         let mut lowered = vec![];
@@ -176,7 +155,7 @@ impl Lowerer {
     ) -> Result<Rel> {
         if let Some(before) = &left
             && cx.pins.is_empty()
-            && self.is_lateral(item, query)?
+            && is_lateral(item, query)?
         {
             return self.lateral_item(before.clone(), item, kind, on, filterable, query, cx);
         }
@@ -283,7 +262,10 @@ impl Lowerer {
             FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index } => {
                 self.cte(range, *levels_up, *index, query)
             }
-            FromKind::Given(slot) => self.leaf(range, Source::Rows(self.env.given.get(*slot)?), all, query),
+            FromKind::Given(slot) => {
+                let cte = matches!(slot, GivenSlot::With(_)).then(|| entry.alias.clone());
+                self.leaf(range, Source::Rows(self.env.given.get(*slot)?, cte), all, query)
+            }
             FromKind::Join { .. } => Err(SqlError::internal("the columns of a join in FROM")),
         }
     }
@@ -307,18 +289,18 @@ impl Lowerer {
         }
         let value = |pin: &FxHashMap<i16, Datum>, number| pin.get(number).cloned().unwrap_or(Datum::Null);
         let rows = pin.iter().map(|pin| numbers.iter().map(|number| value(pin, number)).collect()).collect();
-        let leaf = Leaf { source: Source::Rows(Arc::new(rows)), columns, env: self.env.clone() };
+        let leaf = Leaf { source: Source::Rows(Arc::new(rows), None), columns, env: self.env.clone() };
         Ok(Rel { plan: self.scan(leaf)?, scope })
     }
 
     fn cte(&mut self, range: FromIndex, levels_up: u16, index: u32, query: &Query) -> Result<Rel> {
         let frame = (self.frames.len() - 1).checked_sub(usize::from(levels_up));
         let found = frame.and_then(|f| self.frames[f].get(index as usize)).cloned().flatten();
+        let is_recursive = matches!(found, Some(Cte::Recursive(..)));
         match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
-            Cte::Inline(body, frames) => {
+            Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
                 let around = self.frames.split_off(frames);
-                let lowered = match reads_work_table(&body) {
-                    // Read once, its rounds come as they are asked for: a LIMIT ends them.
+                let lowered = match is_recursive {
                     true => self.recursive(&body, index as usize),
                     false => self.query(&body),
                 };
@@ -489,6 +471,17 @@ impl Lowerer {
         }
         Ok(filters)
     }
+}
+
+/// The items of FROM that inner joins connect, for any order; `None` when one of them reads another.
+fn free_items<'f>(from: &'f [FromItem], query: &Query) -> Result<Option<Vec<&'f FromItem>>> {
+    let items = inner_items(from);
+    for item in &items {
+        if is_lateral(item, query)? {
+            return Ok(None);
+        }
+    }
+    Ok(Some(items))
 }
 
 /// The place of a column in the row that a scan reads: system columns stand behind the table's own.

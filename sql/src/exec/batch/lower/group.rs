@@ -331,6 +331,12 @@ impl Lowerer {
             })
             .collect();
         last.extend(kept);
+        // Rows without columns are all the same, and there is none of no rows.
+        if group.is_empty() {
+            let same = self.name("x");
+            input.push(lit(true).alias(&same));
+            group.push(column(&same));
+        }
         let builder = builder.project(input).map_err(from_df)?;
         let builder = builder.aggregate(group, outputs).map_err(from_df)?;
         builder.project(last).map_err(from_df)

@@ -1,5 +1,6 @@
 //! Items of FROM that read what stands before them, and subqueries in the conditions of joins.
 
+use super::expr::ranges;
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel};
 use crate::exec::batch::leaf::PlanColumn;
@@ -14,36 +15,6 @@ use crate::{Result, SqlError};
 use datafusion::logical_expr::LogicalPlanBuilder;
 
 impl Lowerer {
-    /// Whether an item reads columns of items outside of it.
-    pub(super) fn is_lateral(&self, item: &FromItem, query: &Query) -> Result<bool> {
-        let mut inside = vec![];
-        ranges_of(item, &mut inside);
-        let mut lateral = false;
-        for range in &inside {
-            let outside = |c: &ColumnRef| !inside.contains(&c.range);
-            match &query.ranges[range.0 as usize].kind {
-                FromKind::Functions { calls, .. } => {
-                    for function in calls {
-                        rewrite::expr(&mut function.call.clone(), 0, &mut |e, depth| {
-                            lateral |=
-                                matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && outside(c));
-                            Ok(())
-                        })?;
-                    }
-                }
-                FromKind::Subquery { query: inner, .. } => {
-                    rewrite::query(&mut inner.as_ref().clone(), 0, &mut |e, depth| {
-                        lateral |=
-                            matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth + 1 && outside(c));
-                        Ok(())
-                    })?;
-                }
-                _ => {}
-            }
-        }
-        Ok(lateral)
-    }
-
     /// Joins an item that reads columns of `left`.
     #[expect(clippy::too_many_arguments, reason = "one recursive walk over FROM with its whole state")]
     pub(super) fn lateral_item(
@@ -172,6 +143,89 @@ impl Lowerer {
         }
         Ok((left, right))
     }
+}
+
+/// Whether an item reads columns of items outside of it.
+pub(super) fn is_lateral(item: &FromItem, query: &Query) -> Result<bool> {
+    Ok(!read_outside(item, query)?.is_empty())
+}
+
+fn read_outside(item: &FromItem, query: &Query) -> Result<Vec<FromIndex>> {
+    let (mut inside, mut read) = (vec![], vec![]);
+    ranges_of(item, &mut inside);
+    let mut note = |e: &mut Expr, depth: u16| -> Result<()> {
+        if let ExprKind::Column(c) = &e.kind
+            && c.levels_up == depth
+            && !inside.contains(&c.range)
+        {
+            read.push(c.range);
+        }
+        Ok(())
+    };
+    for range in &inside {
+        match &query.ranges[range.0 as usize].kind {
+            FromKind::Functions { calls, .. } => {
+                calls.iter().try_for_each(|f| rewrite::expr(&mut f.call.clone(), 0, &mut note))?;
+            }
+            FromKind::Subquery { query: inner, .. } => {
+                rewrite::query(&mut inner.as_ref().clone(), 1, &mut note)?
+            }
+            _ => {}
+        }
+    }
+    // The conditions of a lateral query that has become a part of this one.
+    let mut joins = vec![item];
+    while let Some(join) = joins.pop() {
+        if let FromItem::Join { left, right, on, .. } = join {
+            joins.extend([&**left, &**right]);
+            on.iter().try_for_each(|on| rewrite::expr(&mut on.clone(), 0, &mut note))?;
+        }
+    }
+    Ok(read)
+}
+
+/// The items of FROM that inner joins without conditions of their own connect.
+pub(super) fn inner_items(from: &[FromItem]) -> Vec<&FromItem> {
+    let (mut items, mut left_over) = (vec![], from.iter().rev().collect::<Vec<_>>());
+    while let Some(item) = left_over.pop() {
+        match item {
+            FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on: None, .. } => {
+                left_over.extend([&**right, &**left]);
+            }
+            _ => items.push(item),
+        }
+    }
+    items
+}
+
+/// FROM in the order of its joins. In `a, b, LATERAL f(a) WHERE b.id = f` nothing joins `b` to `a`: `f` goes before it,
+/// and no pairs of all their rows are made.
+pub(super) fn lateral_order<'f>(
+    from: &'f [FromItem],
+    query: &Query,
+    conjuncts: &[Expr],
+) -> Result<Vec<&'f FromItem>> {
+    let all_of = |items: &[&FromItem]| {
+        let mut all = vec![];
+        items.iter().for_each(|item| ranges_of(item, &mut all));
+        all
+    };
+    let meets = |a: &[FromIndex], b: &[FromIndex]| a.iter().any(|range| b.contains(range));
+    let links: Vec<Vec<FromIndex>> = conjuncts.iter().map(ranges).collect();
+    let linked = |a: &[FromIndex], b: &[FromIndex]| links.iter().any(|link| meets(link, a) && meets(link, b));
+    let (mut items, mut is_moved) = (inner_items(from), false);
+    for at in 2..items.len() {
+        let (read, between) = (read_outside(items[at], query)?, all_of(&items[at - 1..at]));
+        if !read.is_empty()
+            && !meets(&read, &between)
+            && linked(&between, &all_of(&items[at..=at]))
+            && !linked(&between, &all_of(&items[..at - 1]))
+        {
+            items.swap(at - 1, at);
+            is_moved = true;
+        }
+    }
+    Ok(if is_moved { items } else { from.iter().collect() })
 }
 
 fn always(e: &Expr) -> bool {

@@ -513,7 +513,17 @@ impl Parser<'_> {
         if !self.sign("(") {
             return Ok(Step::Key(key));
         }
-        const METHODS: [Method; 8] = [
+        if key.eq_ignore_ascii_case("datetime") {
+            self.expect("(")?;
+            let template = match self.peek() {
+                Some(Token::Text(template)) => Some(template.clone()),
+                _ => None,
+            };
+            self.at += usize::from(template.is_some());
+            self.expect(")")?;
+            return Ok(Step::DateTime(template));
+        }
+        const METHODS: [Method; 7] = [
             Method::Type,
             Method::Size,
             Method::Abs,
@@ -521,14 +531,10 @@ impl Parser<'_> {
             Method::Ceiling,
             Method::Double,
             Method::KeyValue,
-            Method::DateTime,
         ];
         let method = METHODS.into_iter().find(|method| key.eq_ignore_ascii_case(method.name()));
         let method = method.ok_or_else(|| self.unexpected())?;
         self.expect("(")?;
-        if method == Method::DateTime {
-            return Err(SqlError::not_built("the jsonpath method datetime()"));
-        }
         self.expect(")")?;
         Ok(Step::Method(method))
     }
