@@ -177,7 +177,25 @@ impl Binder<'_> {
                 }
             }
         }
-        self.subscript(bound, subscripts)
+        match bound.ty.oid {
+            Oid::POINT if !subscripts.is_empty() => self.coordinate(bound, subscripts),
+            _ => self.subscript(bound, subscripts),
+        }
+    }
+
+    /// `point[0]` and `point[1]`.
+    fn coordinate(&mut self, point: Expr, subscripts: Vec<Subscript>) -> Result<Expr> {
+        if subscripts.iter().any(|s| matches!(s, Subscript::Slice { .. })) {
+            let message = "slices of fixed-length arrays not implemented";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        // The subscripts are checked as those of an array are.
+        let mut read = self.subscript(Expr::constant(Datum::Null, self.ty(Oid::FLOAT8_ARRAY)), subscripts)?;
+        read.at = point.at;
+        if let ExprKind::Subscript { arg, .. } = &mut read.kind {
+            **arg = point;
+        }
+        Ok(read)
     }
 
     pub(super) fn one_subscript(&mut self, subscript: &ast::Subscript) -> Result<Subscript> {

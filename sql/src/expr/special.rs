@@ -2,6 +2,7 @@
 
 use super::call::CallContext;
 use crate::ir::{BoolTest, SessionValue};
+use crate::types::geometric::Shape;
 use crate::types::{self, ArrayDim, ArrayValue, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -112,7 +113,13 @@ pub(super) fn map_array(
 
 /// One element; null when a subscript is null or outside, or their number is wrong.
 pub(super) fn subscript(array: &Datum, indexes: &[Datum]) -> Result<Datum> {
-    let Datum::Array(array) = array else { return Ok(Datum::Null) };
+    let Datum::Array(array) = array else {
+        return Ok(match (Shape::of(Oid::POINT, array), indexes) {
+            (Some(Shape::Point(point)), [Datum::Int4(0)]) => Datum::Float8(point.x),
+            (Some(Shape::Point(point)), [Datum::Int4(1)]) => Datum::Float8(point.y),
+            _ => Datum::Null,
+        });
+    };
     if indexes.len() != array.dims.len() {
         return Ok(Datum::Null);
     }

@@ -130,7 +130,9 @@ impl Session {
                 true => WaitPolicy::NoWait,
                 false => WaitPolicy::Wait { timeout: cx.info.lock_timeout },
             };
-            lock_relation(cx, &table.name, object, lock.mode, wait).await
+            lock_relation(cx, &table.name, object, lock.mode, wait)
+                .await
+                .map(|()| cx.txn.note_lock(table.oid))
         })
         .await?;
         Ok(())

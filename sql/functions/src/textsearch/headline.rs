@@ -6,17 +6,17 @@
 mod fragments;
 mod options;
 
+use super::Config;
 use super::document::{Class, pieces};
 use super::matching::matches;
-use super::{Config, configured};
 use crate::KernelContext;
 use crate::args::text;
 use options::Options;
-use sql_types::Result;
 use sql_types::types::Datum;
 use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::vector::LAST_POSITION;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
+use sql_types::{Oid, Result};
 
 /// A piece of the text. One that means several words of the query stands several times, all but the first `repeated`.
 struct Piece<'t> {
@@ -213,6 +213,17 @@ impl Headline<'_> {
         (start, end, found)
     }
 
+    fn chosen(mut self) -> String {
+        if self.options.fragments > 0 {
+            self.show_fragments();
+        } else if !self.options.all {
+            self.show_best();
+        } else if let Some(last) = self.pieces.len().checked_sub(1) {
+            self.show(0, last);
+        }
+        self.print()
+    }
+
     fn print(&self) -> String {
         let Options { open, close, delimiter, all, .. } = &self.options;
         let (mut out, mut inside, mut fragments) = (String::new(), false, 0);
@@ -241,24 +252,22 @@ impl Headline<'_> {
     }
 }
 
-/// `ts_headline([config,] text, query [, options])`.
+/// `ts_headline([config,] document, query [, options])`. Of a json value each string is a document.
 pub(super) fn headline(cx: &KernelContext<'_>, args: &[Datum], has_options: bool) -> Result<Datum> {
     let (args, options) = match args.split_last() {
         Some((options, rest)) if has_options => (rest, text(options)?),
         _ => (args, ""),
     };
-    let Some((query, document)) = args.split_last() else { return Ok(Datum::Null) };
-    let (config, value) = configured(cx, document)?;
+    let [given @ .., document, query] = args else { return Ok(Datum::Null) };
+    let config = Config::of(cx, given.first())?;
     let query = of(query)?.map(|query| plain(&query));
     let options = Options::read(options)?;
-    let pieces = cut(config, value, query.as_ref());
-    let mut headline = Headline { pieces, query, options };
-    if headline.options.fragments > 0 {
-        headline.show_fragments();
-    } else if !headline.options.all {
-        headline.show_best();
-    } else if let Some(last) = headline.pieces.len().checked_sub(1) {
-        headline.show(0, last);
+    let marked = |value: &str| {
+        let pieces = cut(config, value, query.as_ref());
+        Headline { pieces, query: query.clone(), options: options.clone() }.chosen()
+    };
+    match cx.result {
+        Oid::JSON | Oid::JSONB => super::json::with_strings(document, &marked),
+        _ => Ok(Datum::text(marked(text(document)?))),
     }
-    Ok(Datum::text(headline.print()))
 }

@@ -100,3 +100,43 @@ pub(super) fn to_vector(cx: &KernelContext<'_>, args: &[Datum], flagged: bool) -
     words.walk(&value, kinds);
     Ok(Vector::new(words.lexemes).datum())
 }
+
+/// A json or jsonb value with other strings; keys stay.
+pub(super) fn with_strings(document: &Datum, change: &dyn Fn(&str) -> String) -> Result<Datum> {
+    if let Datum::Bytes(bytes) = document {
+        let mut value = jsonb::decode(bytes);
+        change_strings(&mut value, change);
+        return crate::json::stored(&value);
+    }
+    let mut out = Vec::new();
+    let mut rest = text(document)?;
+    // The text is valid. Its numbers stay as they were written, and its blanks go.
+    while let Some(start) = rest.find('"') {
+        out.extend(rest[..start].bytes().filter(|byte| !byte.is_ascii_whitespace()));
+        let mut is_escaped = false;
+        let closes = |byte: u8| {
+            let is_end = !is_escaped && byte == b'"';
+            is_escaped = !is_escaped && byte == b'\\';
+            is_end
+        };
+        let length = rest[start + 1..].bytes().position(closes);
+        let end = start + length.ok_or_else(|| SqlError::internal("a json string without its end"))? + 2;
+        let Json::String(string) = json::parse(&rest[start..end])? else {
+            return Err(SqlError::internal("no json string between quotes"));
+        };
+        rest = &rest[end..];
+        let is_key = rest.trim_start().starts_with(':');
+        json::quote(&if is_key { string } else { change(&string) }, &mut out);
+    }
+    out.extend(rest.bytes().filter(|byte| !byte.is_ascii_whitespace()));
+    Ok(crate::json::text_of(out))
+}
+
+fn change_strings(value: &mut Json, change: &dyn Fn(&str) -> String) {
+    match value {
+        Json::Object(members) => members.iter_mut().for_each(|(_, value)| change_strings(value, change)),
+        Json::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),
+        Json::String(text) => *text = change(text),
+        _ => {}
+    }
+}

@@ -276,6 +276,13 @@ impl TxnHandle {
         })
     }
 
+    /// LOCK TABLE has locked one. Of its modes only this is known: each contains that of a reader.
+    pub fn note_lock(&mut self, table: Oid) {
+        if !self.has_used(|used| used == table) {
+            self.locked.push((table, TableMode::AccessShare));
+        }
+    }
+
     /// When the definition of a pinned table changed last.
     pub fn pinned(&self, table: Oid) -> Option<Ts> {
         self.pinned.iter().find(|(pinned, _)| *pinned == table).map(|(_, changed)| *changed)

@@ -3,6 +3,7 @@
 use crate::args::invalid;
 use sql_types::{Result, SqlError, SqlState};
 
+#[derive(Clone)]
 pub(super) struct Options {
     pub(super) most: usize,
     pub(super) least: usize,
