@@ -27,3 +27,34 @@ async fn objects_go_by_name_and_domains_in_arrays_are_checked() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_find_their_partitions_and_errors_their_lines() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let schema = "create table t (id int primary key, note text) partition by range (id);
+        create table low partition of t for values from (0) to (10);
+        create table high (note text, id int not null);
+        alter table t attach partition high for values from (10) to (20)";
+    client.batch_execute(schema).await.unwrap();
+    let refusals = [("1\ta\n11\tb\n2\tc\n11\td\n", "23505", "line 4"), ("1\ta\n20\tb\n", "23514", "line 2")];
+    for (lines, code, place) in refusals {
+        let refused = copy_in(&client, lines).await.unwrap_err();
+        let refused = refused.as_db_error().unwrap();
+        assert_eq!(refused.code().code(), code);
+        assert!(refused.where_().unwrap().contains(place), "{refused:?}");
+    }
+    assert_eq!(copy_in(&client, "1\ta\n11\tb\n2\tc\n").await.unwrap(), 3);
+    let trigger = "create function loud() returns trigger language plpgsql
+        as 'begin new.note := upper(new.note); return new; end';
+        create trigger loud before insert on high for each row execute function loud()";
+    client.batch_execute(trigger).await.unwrap();
+    assert_eq!(copy_in(&client, "3\td\n12\te\n").await.unwrap(), 2);
+    for (table, rows) in [("low", "1\ta\n2\tc\n3\td\n"), ("high", "b\t11\nE\t12\n")] {
+        let out = client.copy_out(&format!("copy {table} to stdout")).await.unwrap();
+        assert_eq!(out.try_collect::<Vec<_>>().await.unwrap().concat(), rows.as_bytes());
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}

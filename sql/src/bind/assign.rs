@@ -79,7 +79,7 @@ impl Binder<'_> {
             return names.iter().zip(fields).map(assign).collect();
         }
         let values = match row_fields(value) {
-            Some(fields) => fields,
+            Some(fields) => self.spread(fields)?,
             None => {
                 let message =
                     "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression";
@@ -88,7 +88,7 @@ impl Binder<'_> {
         };
         check_count(values.len())?;
         let assign = |(name, value)| Ok((name, self.assignment(table, name, value)?));
-        names.iter().zip(values).map(assign).collect()
+        names.iter().zip(values.iter()).map(assign).collect()
     }
 
     fn assignment(

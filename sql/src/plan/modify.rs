@@ -588,6 +588,10 @@ impl RowCompiler<'_> {
                 && c.levels_up == depth
                 && c.range == FromIndex(1)
             {
+                if c.column < 0 {
+                    let message = "the row that was proposed for insertion has no system columns";
+                    return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
+                }
                 *c = ColumnRef { range: FromIndex(0), column: c.column + self.width as i16, ..*c };
             }
             Ok(())

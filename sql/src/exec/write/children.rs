@@ -3,7 +3,7 @@
 //! Who writes a new one locks the row that it refers to, so the holder of that row's lock, who is about to take the key
 //! away, needs no other. Where an index tells of new rows, the commit looks there once more: locks live in memory.
 
-use super::key_side::{Leaf, Side, enter, referencing_leaves};
+use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::as_key;
 use crate::catalog::{CatalogSnapshot, IndexState};
 use crate::exec::access::ExecContext;
@@ -32,9 +32,8 @@ pub(super) async fn has_children(
     if reference.child.table.partitioned.is_none() {
         return has_children_in(reference.referencing(), key, cx).await;
     }
-    for table in referencing_leaves(reference, key, cx).await? {
+    for table in Box::pin(enter_referencing(reference, key, cx)).await? {
         let leaf = Leaf::new(cx.txn.catalog().snapshot(), reference.referencing(), table)?;
-        enter(&leaf.codec.table, cx).await?;
         if Box::pin(has_children_in(leaf.side(), key, cx)).await? {
             return Ok(true);
         }

@@ -5,7 +5,7 @@
 //! changed all its rows, or, for a deferred constraint, when the transaction ends.
 
 use super::children::has_children;
-use super::key_side::{Leaf, Side, enter, referenced_leaf};
+use super::key_side::{Leaf, Side, enter_referenced, referenced_leaf};
 use super::key_value::as_key;
 use super::{Hold, References};
 use crate::catalog::{CatalogSnapshot, schema_name};
@@ -107,21 +107,15 @@ async fn parent_row_key(
     if !reference.is_routed() {
         return row_key_in(reference.referenced(), reference.key.referenced_index, key, cx).await;
     }
-    let Some((leaf, index)) = routed(cx.txn.catalog().snapshot(), reference, key)? else { return Ok(None) };
-    Box::pin(enter(&leaf.codec.table, cx)).await?;
+    let Some(leaf) = Box::pin(enter_referenced(reference, key, cx)).await? else { return Ok(None) };
+    let index = index_in(&leaf, reference, cx.txn.catalog().snapshot())?;
     Box::pin(row_key_in(leaf.side(), index, key, cx)).await
 }
 
-/// The partition that the referenced row would be in, and its part of the unique index.
-fn routed(
-    catalog: &CatalogSnapshot,
-    reference: &ForeignKeyPlan,
-    key: &[&Datum],
-) -> Result<Option<(Leaf, Oid)>> {
-    let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(None) };
+/// A partition's part of the unique index that a key relies on.
+fn index_in(leaf: &Leaf, reference: &ForeignKeyPlan, catalog: &CatalogSnapshot) -> Result<Oid> {
     let index = catalog.index_within(reference.key.referenced_index, leaf.codec.table.oid);
-    let index = index.ok_or_else(|| SqlError::internal("foreign key without its unique index"))?.oid;
-    Ok(Some((leaf, index)))
+    index.map(|index| index.oid).ok_or_else(|| SqlError::internal("foreign key without its unique index"))
 }
 
 /// Whether a view shows the referenced row in a partition. Nothing is locked.
@@ -131,7 +125,8 @@ pub(super) async fn is_in_partition(
     catalog: &CatalogSnapshot,
     view: &ReadView,
 ) -> Result<bool> {
-    let Some((leaf, index)) = routed(catalog, reference, key)? else { return Ok(false) };
+    let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(false) };
+    let index = index_in(&leaf, reference, catalog)?;
     let Some(found_by) = lookup_key(leaf.side(), index, key)? else { return Ok(false) };
     Ok(lookup(view, &found_by.into()).await?.is_some())
 }

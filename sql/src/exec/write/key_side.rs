@@ -1,9 +1,10 @@
 //! The two sides of a foreign key where tables are partitioned: the leaves that a key's rows can be in.
 //!
 //! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its definition is then
-//! no longer the one that the statement knows, the statement fails with 40001.
+//! no longer the one that the statement knows, the search begins again by the newest catalog (`route::catch_up`).
 
 use super::key_value::as_key;
+use super::route::catch_up;
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::exec::access::{ExecContext, lock_relation};
@@ -103,9 +104,41 @@ pub(super) fn referenced_leaf(
     }
 }
 
-/// The leaves of the referencing table that may have rows with a key, oldest first. One that has come since the
-/// statement began would be missed: that fails it.
-pub(super) async fn referencing_leaves(
+/// As `referenced_leaf`, by the transaction's catalog afterwards. The leaf's definition stays.
+pub(super) async fn enter_referenced(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Leaf>> {
+    loop {
+        let catalog = cx.txn.catalog().snapshot();
+        let known = catalog.version;
+        let Some(leaf) = referenced_leaf(catalog, reference, key)? else { return Ok(None) };
+        match enter(&leaf.codec.table, cx).await {
+            Err(changed) if changed.needs_new_plan() => drop(catch_up(known, cx).await?),
+            entered => return entered.map(|()| Some(leaf)),
+        }
+    }
+}
+
+/// The leaves of the referencing table that may have rows with a key, oldest first, by the transaction's catalog
+/// afterwards. Their definitions stay.
+pub(super) async fn enter_referencing(
+    reference: &ForeignKeyPlan,
+    key: &[&Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Vec<Oid>> {
+    loop {
+        let known = cx.txn.catalog().snapshot().version;
+        match referencing_leaves(reference, key, cx).await {
+            Err(changed) if changed.needs_new_plan() => drop(catch_up(known, cx).await?),
+            leaves => return leaves,
+        }
+    }
+}
+
+/// Fails if one of them has changed, or has come, since the catalog was read.
+async fn referencing_leaves(
     reference: &ForeignKeyPlan,
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
@@ -115,6 +148,7 @@ pub(super) async fn referencing_leaves(
     while let Some(oid) = open.pop() {
         let Some((found, table)) = catalog.get(oid).zip(catalog.table(oid)) else { continue };
         if table.partitioned.is_none() {
+            enter(table, cx).await?;
             leaves.push(oid);
             continue;
         }
@@ -129,7 +163,7 @@ pub(super) async fn referencing_leaves(
 }
 
 /// Keeps the definition of a leaf as the statement knows it, until the transaction ends.
-pub(super) async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     if !cx.txn.open(cx.node).try_lock_table(object, TableMode::RowShare) {
         let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };

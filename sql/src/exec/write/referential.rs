@@ -5,7 +5,7 @@
 //! longer than a thread's stack is deep.
 
 use super::children::{has_children, keep_out_new, referring};
-use super::key_side::{Leaf, Side, referencing_leaves};
+use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::assigned;
 use super::modify::Change;
 use super::trigger::Changed;
@@ -161,11 +161,16 @@ impl Change<'_, '_> {
         cascades: &mut Vec<Cascade>,
     ) -> Result<()> {
         let (reference, named) = (&*task.reference, &task.reference.child.table);
+        let leaves = match named.partitioned {
+            Some(_) => enter_referencing(reference, &key.iter().collect::<Vec<_>>(), self.cx).await?,
+            None => vec![],
+        };
         let rule = self.rule(named, rules).await?;
         let set = self.new_values(task, &rule.owner)?;
         let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
         let cascade = self.cascade(&rule, event, cascades).await?;
-        let (replaced, changed) = self.change_children(reference, &rule, key, set.as_deref()).await?;
+        let (replaced, changed) =
+            self.change_children(reference, (&rule, &leaves), key, set.as_deref()).await?;
         cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
         tasks.extend(replaced.into_iter().rev());
         Ok(())
@@ -206,6 +211,7 @@ impl Change<'_, '_> {
             return Ok(None);
         }
         if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
+            all[known].plan = rule.plan.clone();
             return Ok(Some(known));
         }
         if !is_own {
@@ -221,10 +227,15 @@ impl Change<'_, '_> {
     /// The rule of a referencing table, whose descriptor is held from now on.
     async fn rule(&mut self, child: &TableDescriptor, rules: &mut Rules) -> Result<Rule> {
         let table = child.oid;
-        if let Some(rule) = rules.get(&table) {
+        // The partitions are those that have just been looked for.
+        let catalog =
+            child.partitioned.as_ref().map_or(&self.plan.catalog, |_| self.cx.txn.catalog().shared());
+        let fits =
+            |rule: &&Rule| rule.plan.family.as_ref().is_none_or(|it| it.catalog.version == catalog.version);
+        if let Some(rule) = rules.get(&table).filter(fits) {
             return Ok(rule.clone());
         }
-        let catalog = self.plan.catalog.clone();
+        let catalog = catalog.clone();
         let owner = self.cx.info.acting_as(&catalog, child.owner, Behalf::Owner);
         let cx = PlanContext { catalog, info: Arc::new(owner) };
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
@@ -260,11 +271,12 @@ impl Change<'_, '_> {
     async fn change_children(
         &mut self,
         reference: &ForeignKeyPlan,
-        rule: &Rule,
+        (rule, leaves): (&Rule, &[Oid]),
         key: &[Datum],
         set: Option<&[(usize, Compiled)]>,
     ) -> Result<(Vec<Task>, Vec<Changed>)> {
-        let call = CallContext::new(&rule.owner, &self.plan.catalog);
+        let catalog = rule.plan.family.as_ref().map_or(&self.plan.catalog, |family| &family.catalog);
+        let call = CallContext::new(&rule.owner, catalog);
         let mut cx = self.cx.with_info(&rule.owner);
         let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
         change.sees_latest = true;
@@ -272,7 +284,7 @@ impl Change<'_, '_> {
         if rule.plan.family.is_none() {
             change.change_side(reference.referencing(), key, set).await?;
         } else {
-            for table in referencing_leaves(reference, &key.iter().collect::<Vec<_>>(), change.cx).await? {
+            for &table in leaves {
                 let leaf = Leaf::new(change.eval.call.catalog, reference.referencing(), table)?;
                 change.enter_table(table).await?;
                 Box::pin(change.change_side(leaf.side(), key, set)).await?;

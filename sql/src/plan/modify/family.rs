@@ -5,9 +5,9 @@ use super::{ModifyAction, ModifyPlan, RowCompiler, TargetRows, nothing};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
 use crate::info::SessionInfo;
-use crate::ir::{Expr, ExprKind, FromIndex, FromKind, Modify, ModifyKind, rewrite};
+use crate::ir::{Expr, FromIndex, FromKind, Modify, ModifyKind};
 use crate::plan::table_read::choose;
-use crate::plan::{Access, PlanContext, Pruning, TableRead};
+use crate::plan::{Access, PlanContext, Pruning, TableRead, in_member};
 use crate::table::{Partitions, TableCodec};
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
@@ -158,17 +158,8 @@ impl FamilyPlan {
         columns: &ColumnMap,
         above: &Access,
     ) -> Result<(TableRead, Option<Expr>)> {
-        let mut filter = self.filter.clone();
-        if let Some(filter) = filter.as_mut().filter(|_| !columns.is_same()) {
-            rewrite::expr(filter, 0, &mut |expr, _| {
-                if let ExprKind::Column(column) = &mut expr.kind {
-                    let own = columns.number(column.column);
-                    column.column =
-                        own.ok_or_else(|| SqlError::internal("a condition on a dropped column"))?;
-                }
-                Ok(())
-            })?;
-        }
+        let filter =
+            self.filter.as_ref().map(|filter| in_member(filter, FromIndex(0), columns)).transpose()?;
         let mut read =
             choose(codec, FromIndex(0), filter.as_ref(), &[], false, codec.live_columns().to_vec())?;
         if let Access::Current(cursor) = above {
