@@ -55,6 +55,27 @@ impl TxnCatalog {
         &self.changes
     }
 
+    /// Puts the own changes on top of a newer committed snapshot. What they touch is locked, and as it was.
+    pub fn rebase(&mut self, newer: Arc<CatalogSnapshot>) {
+        self.snapshot = newer;
+        if self.changes.is_empty() {
+            return;
+        }
+        let snapshot = Arc::make_mut(&mut self.snapshot);
+        for change in &self.changes {
+            match change {
+                Change::Put(own) if [Oid::NONE, snapshot.database].contains(&own.database()) => {
+                    snapshot.put(Descriptor::clone(own));
+                }
+                Change::Remove { database, oid } if [Oid::NONE, snapshot.database].contains(database) => {
+                    snapshot.remove(*oid);
+                }
+                Change::Put(_) | Change::Remove { .. } => {}
+            }
+        }
+        snapshot.local_version = next_version();
+    }
+
     pub fn put(&mut self, descriptor: Descriptor) {
         let snapshot = Arc::make_mut(&mut self.snapshot);
         snapshot.put(descriptor.clone());

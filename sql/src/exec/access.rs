@@ -5,7 +5,7 @@
 //!   `tally`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
-//!   `members`: those of the partitions that a query reads.
+//!   `members`: those of the partitions that a query reads. `newest`: definitions that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
 //! - `inner`: statements inside of statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `behalf`: work with an owner's rights.
@@ -19,6 +19,7 @@ pub(crate) mod inner;
 pub(crate) mod large_object;
 pub(crate) mod lock;
 pub(crate) mod members;
+pub(crate) mod newest;
 pub(crate) mod read;
 mod route;
 mod runner;

@@ -4,7 +4,7 @@
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
 use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Bound, CteBody, FromIndex, Modify, Query};
+use crate::ir::{Bound, CteBody, FromIndex, FromKind, Modify, Query};
 use crate::words::LockStrength;
 use txn::{LockObject, TableMode};
 
@@ -22,6 +22,8 @@ pub struct Locks {
     pub tables: Vec<TableUse>,
     /// The strongest lock of rows that a query asks for.
     pub rows: Option<LockStrength>,
+    /// One of the tables stands for the rows of its partitions or heirs, too.
+    pub names_family: bool,
 }
 
 impl TableUse {
@@ -99,6 +101,7 @@ impl Locks {
 
     fn add_target(&mut self, modify: &Modify) {
         if let Some(table) = modify.table.as_table() {
+            self.names_family |= table.partitioned.is_some();
             self.add(&table, TableMode::RowExclusive);
         }
     }
@@ -110,6 +113,7 @@ impl Locks {
             {
                 let strength = query.lock_on(FromIndex(at as u32)).map(|lock| lock.strength);
                 self.rows = self.rows.max(strength);
+                self.names_family |= matches!(entry.kind, FromKind::Family(_));
                 let mode = if strength.is_some() { TableMode::RowShare } else { TableMode::AccessShare };
                 self.add(table, mode);
             }

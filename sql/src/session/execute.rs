@@ -9,6 +9,7 @@ use super::statements::Prepared;
 use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
+use crate::exec::access::newest::may_miss_members;
 use crate::exec::access::{ExecContext, MayEnd, Progress, RowSink};
 use crate::info::PlanSettings;
 use crate::info::effects::Effect;
@@ -207,7 +208,7 @@ impl Session {
             return None;
         }
         self.start_query().and_then(|()| self.refresh_info()).ok()?;
-        if !self.is_current(prepared) {
+        if !self.is_current(prepared) || may_miss_members(plan, &self.node) {
             return None;
         }
         self.require_tables(plan);

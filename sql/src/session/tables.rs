@@ -5,6 +5,7 @@ use super::run;
 use super::statements::Prepared;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::exec::access::lock::wait_for_tables;
+use crate::exec::access::newest::{learn_members, may_miss_members};
 use crate::exec::access::{Progress, RowSink, Steps, lock_relation};
 use crate::parse::{Isolation, LockTable};
 use crate::plan::Plan;
@@ -34,6 +35,10 @@ impl Session {
             let plan = prepared.runs()?;
             if !self.lock_now(plan)? {
                 Box::pin(self.with_context(async |cx| wait_for_tables(cx, plan).await)).await?;
+            }
+            if may_miss_members(plan, &self.node) {
+                self.ensure_handle()?;
+                Box::pin(self.with_context(async |cx| learn_members(plan, cx).await)).await?;
             }
             self.start_query()?;
             self.refresh_info()?;

@@ -65,6 +65,8 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             let message =
                 format!("merging definition of column \"{}\" for child \"{}\"", own.name, table.name);
             cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+            // The column is inherited from now on: who has waited to change it has to notice.
+            change::replace(cx, Descriptor::Table(table)).await?;
             continue;
         }
         let own_row = crate::oid::derived::row_type(child);

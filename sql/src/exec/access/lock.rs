@@ -5,7 +5,7 @@
 //! no longer fits is left out.
 
 use super::ExecContext;
-use crate::catalog::store::descriptor_key;
+use crate::catalog::store::{descriptor_key, name_key};
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::ir::{LockWait, RowLock};
@@ -130,13 +130,16 @@ pub(crate) async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Re
 }
 
 /// Definitions are published a moment after the commit that made them, when its locks are free already.
-async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
+pub(super) async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
     let LockObject::Table { database, table } = object else { return Ok(()) };
-    let key = descriptor_key(Oid(database), Oid(table));
-    let newest = cx.txn.begin(cx.node).latest(&key).await.map_err(txn_error)?;
-    if let LatestSource::Committed(changed) = newest.source {
-        // After the wait for it the plan is checked as ever.
-        cx.node.catalog.await_newer(changed.prev()).await;
+    // A table that joins or leaves a family rewrites the name of its parent, not the descriptor.
+    let name = cx.txn.catalog().snapshot().get(Oid(table)).map(|table| name_key(table)).transpose()?;
+    for key in std::iter::once(descriptor_key(Oid(database), Oid(table))).chain(name) {
+        let newest = cx.txn.begin(cx.node).latest(&key).await.map_err(txn_error)?;
+        if let LatestSource::Committed(changed) = newest.source {
+            // After the wait for it the plan is checked as ever.
+            cx.node.catalog.await_newer(changed.prev()).await;
+        }
     }
     Ok(())
 }

@@ -92,12 +92,18 @@ impl<'p> Written<'p> {
     }
 }
 
-/// Fills generated columns and asks NOT NULL and CHECK.
-pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
-    let modify = to.plan();
+/// Fills generated columns.
+pub(super) fn generate(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
     for (column, expr) in &modify.generated {
         values[*column] = expr.eval(eval, values)?;
     }
+    Ok(())
+}
+
+/// Fills generated columns and asks NOT NULL and CHECK.
+pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    let modify = to.plan();
+    generate(modify, eval, values)?;
     for column in &modify.not_null {
         if values[*column].is_null() {
             return Err(not_null_violation(to, eval, *column, values));
@@ -115,7 +121,7 @@ pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut
 pub(crate) fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
     complete_row(to, eval, values)?;
     let modify = to.plan();
-    let was_sent_here = to.member.is_some() && modify.triggers.is_empty();
+    let was_sent_here = to.member.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
     match was_sent_here || modify.belonging.holds(eval, values)? {
         true => Ok(()),
         false => Err(partition_violation(to, eval, values)),

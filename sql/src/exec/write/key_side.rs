@@ -1,12 +1,12 @@
 //! The two sides of a foreign key where tables are partitioned: the leaves that a key's rows can be in.
 //!
 //! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its definition is then
-//! no longer the one that the statement knows, the search begins again by the newest catalog (`route::catch_up`).
+//! no longer the one that the statement knows, the search begins again by the newest catalog.
 
 use super::key_value::as_key;
-use super::route::catch_up;
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use crate::exec::access::newest::catch_up;
 use crate::exec::access::{ExecContext, lock_relation};
 use crate::plan::ForeignKeyPlan;
 use crate::table::{Partitions, TableCodec};

@@ -703,7 +703,7 @@ impl Change<'_, '_> {
             }
             self.check_untouched(key, "updated")?;
         }
-        if !self.modify.belonging.holds(&self.eval, &values)? {
+        if self.leaves_partition(&mut values)? {
             return Box::pin(self.move_row(key, old, values, elsewhere)).await;
         }
         self.check_new_row(CheckedRow::Updated, &mut values).await?;

@@ -6,6 +6,7 @@
 
 use super::constraint::{partition_violation, pin_table};
 use crate::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
+use crate::exec::access::newest::catch_up;
 use crate::exec::access::{ExecContext, lock_relation};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
@@ -16,8 +17,6 @@ use crate::table::Partitions;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
-use std::sync::Arc;
-use storage::Ts;
 use txn::{TableMode, WaitPolicy};
 
 /// What one execution of a statement knows of the family that it changes.
@@ -112,19 +111,6 @@ impl Router {
         self.renewals += 1;
         Ok(())
     }
-}
-
-/// Goes on to the newest catalog, which is newer than `known`. A transaction that keeps its snapshot, or has definitions
-/// of its own, has no other: 40001.
-pub(super) async fn catch_up(known: Ts, cx: &mut ExecContext<'_>) -> Result<Arc<CatalogSnapshot>> {
-    let is_bound = cx.txn.options().isolation.keeps_snapshot() || !cx.txn.catalog().changes().is_empty();
-    if is_bound || !cx.node.catalog.await_newer(known).await {
-        return Err(SqlError::schema_changed());
-    }
-    let newest = cx.node.catalog.snapshot(cx.txn.catalog().snapshot().database);
-    let newest = newest.filter(|newest| newest.version > known).ok_or_else(SqlError::schema_changed)?;
-    cx.txn.refresh_catalog(&newest);
-    Ok(newest)
 }
 
 /// From the target down to the partition that has none of its own.

@@ -3,6 +3,7 @@
 use super::Run;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::exec::access::cursor::is_query;
+use crate::exec::access::newest::lock_and_learn;
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_piece};
 use crate::parse::plpgsql::program::{Into, PieceId, Source, Target};
@@ -80,7 +81,19 @@ impl Run {
     /// Plans a statement. Of several that EXECUTE brings all but the last run here.
     pub(super) async fn ready(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Ready> {
         let Source::Query(piece) = source else { return self.executed(cx).await };
-        self.of_piece(piece, cx)
+        let ready = self.of_piece(piece, cx)?;
+        if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx) } else { Ok(ready) }
+    }
+
+    /// Whether a statement has to be planned again, since the families that its snapshot will show have other members.
+    async fn is_outdated(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<bool> {
+        let plan = &ready.planned.plan;
+        if !plan.locks.names_family || !self.body.routine.signature.is_volatile {
+            return Ok(false);
+        }
+        let learned = Box::pin(lock_and_learn(plan, cx)).await.map_err(|error| self.failed(error, ready))?;
+        self.body.follow(cx)?;
+        Ok(learned)
     }
 
     fn of_piece(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Ready> {
@@ -134,7 +147,12 @@ impl Run {
             let mut ready = self.of_text(text, types.clone(), params.clone(), cx)?;
             self.run(&mut ready, None, cx).await?;
         }
-        self.of_text(last, types, params, cx)
+        let ready = self.of_text(last.clone(), types.clone(), params, cx)?;
+        if self.is_outdated(&ready, cx).await? {
+            self.of_text(last, types, ready.params, cx)
+        } else {
+            Ok(ready)
+        }
     }
 
     fn of_text(
@@ -214,8 +232,10 @@ impl Run {
 
     /// The value of an expression that takes a statement. ROW_COUNT does not tell of it.
     pub(super) async fn value(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
-        let (mut ready, count) =
-            (Ready { began: None, ..self.of_piece(piece, cx)? }, self.body.machine.row_count);
+        let (mut ready, count) = (
+            Ready { began: None, ..self.ready(Source::Query(piece), cx).await? },
+            self.body.machine.row_count,
+        );
         let first = self.run(&mut ready, Some(2), cx).await?;
         let rows = ready.rows(first).ok_or_else(|| SqlError::internal("an expression without a value"))?;
         self.body.machine.row_count = count;
@@ -223,7 +243,7 @@ impl Run {
     }
 
     pub(super) async fn perform(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
-        let mut ready = self.of_piece(piece, cx)?;
+        let mut ready = self.ready(Source::Query(piece), cx).await?;
         self.run(&mut ready, None, cx).await?;
         self.set_found();
         Ok(())
@@ -271,7 +291,7 @@ impl Run {
 
     /// The answer of a body in SQL.
     pub(super) async fn last_statement(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Datum> {
-        let mut ready = self.of_piece(piece, cx)?;
+        let mut ready = self.ready(Source::Query(piece), cx).await?;
         let first = self.run(&mut ready, Some(1), cx).await?;
         ready
             .rows(first)
@@ -285,7 +305,7 @@ impl Run {
         args: &[Option<Target>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        let mut ready = self.of_piece(piece, cx)?;
+        let mut ready = self.ready(Source::Query(piece), cx).await?;
         let (plan, mut targets) = (ready.planned.plan.clone(), vec![]);
         if let PlanKind::Procedure(procedure) = &plan.kind {
             for (at, column) in procedure.answers.iter().zip(plan.columns.iter().flatten()) {

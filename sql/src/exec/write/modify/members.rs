@@ -95,6 +95,16 @@ impl<'e> Change<'e, '_> {
         self.statement.sets_any(&above.collect::<Vec<_>>())
     }
 
+    /// Whether a changed row is outside the bounds of the table in hand.
+    pub(super) fn leaves_partition(&self, values: &mut [Datum]) -> Result<bool> {
+        if !self.modify.belonging.asks() {
+            return Ok(false);
+        }
+        // A partition may generate a column of the key.
+        constraint::generate(self.modify, &self.eval, values)?;
+        Ok(!self.modify.belonging.holds(&self.eval, values)?)
+    }
+
     /// A changed row that no longer belongs to its partition goes to the one where it does. To the triggers of rows that is
     /// a DELETE and an INSERT; to those of statements, and to foreign keys that lead to the target, an UPDATE.
     pub(super) async fn move_row(

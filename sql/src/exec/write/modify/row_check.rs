@@ -1,7 +1,7 @@
 //! What policies and the check options of views ask of a row.
 
 use super::Change;
-use crate::exec::write::constraint::with_row;
+use crate::exec::write::constraint::{generate, with_row};
 use crate::ir::CheckedRow;
 use crate::plan::RowCheckPlan;
 use crate::types::Datum;
@@ -18,9 +18,7 @@ impl Change<'_, '_> {
         if self.statement.row_checks.is_empty() {
             return Ok(());
         }
-        for (column, expr) in &self.modify.generated {
-            values[*column] = expr.eval(&self.eval, values)?;
-        }
+        generate(self.modify, &self.eval, values)?;
         self.check_row(row, values).await
     }
 

@@ -1,0 +1,54 @@
+//! Going on to the newest definitions in the middle of a transaction.
+//!
+//! One that has changed definitions itself keeps its catalog, and so do the statements of a function, though under READ
+//! COMMITTED each has a snapshot of its own. That will not do for a family: its rows may be in a member that has come since.
+
+use super::ExecContext;
+use super::lock::{await_definition, lock_tables};
+use crate::catalog::CatalogSnapshot;
+use crate::node::SqlNode;
+use crate::plan::Plan;
+use crate::{Result, SqlError};
+use std::sync::Arc;
+use storage::Ts;
+
+/// Whether the families that a plan names may have other members by now.
+pub(crate) fn may_miss_members(plan: &Plan, node: &SqlNode) -> bool {
+    plan.locks.names_family && !node.catalog.is_unchanged_since(plan.catalog.version)
+}
+
+/// Gives the transaction a catalog with all members of the families that a plan names and has locked; `true`: it is newer
+/// than the plan's.
+pub(crate) async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+    if cx.txn.options().isolation.keeps_snapshot() {
+        return Ok(false);
+    }
+    for table in &plan.locks.tables {
+        await_definition(cx, table.object()).await?;
+    }
+    Ok(newer_than(plan.catalog.version, cx).is_some())
+}
+
+/// The same for a statement inside of another, whose tables are not locked yet.
+pub(crate) async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+    lock_tables(cx, plan).await?;
+    Ok(may_miss_members(plan, cx.node) && learn_members(plan, cx).await?)
+}
+
+/// The newest catalog, of which the caller knows that it is newer than `known`. A transaction that keeps its snapshot has
+/// no other: 40001.
+pub(crate) async fn catch_up(known: Ts, cx: &mut ExecContext<'_>) -> Result<Arc<CatalogSnapshot>> {
+    if cx.txn.options().isolation.keeps_snapshot() || !cx.node.catalog.await_newer(known).await {
+        return Err(SqlError::schema_changed());
+    }
+    newer_than(known, cx).ok_or_else(SqlError::schema_changed)
+}
+
+fn newer_than(known: Ts, cx: &mut ExecContext<'_>) -> Option<Arc<CatalogSnapshot>> {
+    let own = cx.txn.catalog().snapshot();
+    if let Some(newest) = cx.node.catalog.snapshot(own.database).filter(|newest| newest.version > own.version)
+    {
+        cx.txn.catalog_mut().rebase(newest);
+    }
+    Some(cx.txn.catalog().shared().clone()).filter(|catalog| catalog.version > known)
+}
