@@ -1,6 +1,8 @@
 //! Data directories of earlier builds, kept in `older/` with what those builds answered (`make.sh` tells how). This one
 //! opens them whole and answers the same. So it does with their backups (`make-backup.sh`).
 
+pub(crate) mod partitions;
+
 use crate::support::{connect, options};
 use server::cli::Restore;
 use server::start::Server;
@@ -47,11 +49,17 @@ fn names(ending: &str) -> Vec<String> {
     names
 }
 
-async fn answers_as(name: &str, client: &Client) {
+/// A kept file has the questions, one a line.
+async fn answers_to(questions: &str, client: &Client) -> String {
     let mut answers = String::new();
-    for question in fs::read_to_string(kept().join("questions.sql")).unwrap().lines() {
+    for question in fs::read_to_string(kept().join(questions)).unwrap().lines() {
         answers += &ask(client, question).await;
     }
+    answers
+}
+
+async fn answers_as(name: &str, client: &Client) {
+    let answers = answers_to("questions.sql", client).await;
     let expected = fs::read_to_string(kept().join(format!("{name}.answers"))).unwrap();
     let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
     assert_eq!(differs, None, "{name}: now and then");

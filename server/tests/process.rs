@@ -14,6 +14,7 @@ mod harness;
 mod installed;
 mod log;
 mod metrics;
+mod migration;
 mod reload;
 mod secure;
 mod timeouts;

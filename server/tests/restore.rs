@@ -1,6 +1,7 @@
 //! BACKUP, RESTORE and schedules in SQL (`docs/restore.md`).
 
 mod database;
+mod families;
 mod schedules;
 mod statements;
 mod table;

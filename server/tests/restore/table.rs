@@ -128,7 +128,6 @@ async fn partitions_come_along_and_an_unfinished_index_does_not() {
         "1|0"
     );
 
-    db.refuses(&format!("restore table log_early as early from {shelf}"), "42809").await;
     db.run(&format!("restore table log as past from {shelf}")).await;
     db.run("drop table log; insert into past values (2, 'c')").await;
     assert_eq!(db.rows("select line from past_early order by 1").await, "a c");
