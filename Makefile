@@ -51,7 +51,7 @@ OLDER      ?=
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
-.PHONY: backups
+.PHONY: backups partition-speed regression-page test-dumps
 .PHONY: test-cluster failover partitions cluster-speed
 
 help: ## this list
@@ -84,6 +84,8 @@ help: ## this list
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
 	@echo "make online-ddl     indexes on 5 million rows beside writers, and kill -9 in the middle"
 	@echo "make ddl-speed      CREATE TABLE and DROP TABLE beside PostgreSQL 15"
+	@echo "make partition-speed  1,000 partitions, and PL/pgSQL in queries, beside PostgreSQL 15 (PARTITION_SPEED_ARGS=...), 6 minutes"
+	@echo "make regression-page  docs/regression.md from a comparison of PostgreSQL's regression scripts (RESULTS=its JSON)"
 	@echo "make catalog-speed  what clients ask the system catalogs, beside PostgreSQL 15"
 	@echo "make bench-cliffs   queues, counters, temporary tables: garbage beside PostgreSQL 15 (CLIFF_ARGS=...)"
 	@echo "make sagas          10,000 sagas at once, with calls of another system   SAGAS=$(SAGAS)"
@@ -137,6 +139,7 @@ test: ## everything CI runs
 	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups"
 	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
+	@echo "   1 min  a dump of PostgreSQL 15 with partitions, inheritance, triggers and views, there and back"
 	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory build
@@ -145,6 +148,7 @@ test: ## everything CI runs
 	@$(MAKE) --no-print-directory test-smoke
 	@$(MAKE) --no-print-directory test-cluster
 	@$(MAKE) --no-print-directory test-clients
+	@$(MAKE) --no-print-directory test-dumps
 	@$(MAKE) --no-print-directory test-deploy
 	@echo "make test: passed"
 
@@ -174,6 +178,18 @@ test-cluster:
 test-clients:
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
+
+# Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
+PG_BIN   := /usr/lib/postgresql/15/bin
+FAMILIES := $(WITH) -- python3 -B clients/psql/families.py
+test-dumps:
+ifneq ($(wildcard $(PG_BIN)/postgres),)
+	$(REL)/with-server -- sh -c '$(FAMILIES) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
+else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
+	$(FAMILIES)
+else
+	@echo "test-dumps: skipped, $(PG_BIN)/pg_dump is not installed"
+endif
 
 test-deploy:
 	@scripts/setup.sh deploy
@@ -230,6 +246,12 @@ online-ddl: build
 
 ddl-speed: build
 	$(REL)/ddl-speed --binary $(PHANTOMDB)
+
+partition-speed: build
+	$(REL)/partitions --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
+
+regression-page:
+	page=$$(python3 scripts/regression.py $(RESULTS)) && printf '%s\n' "$$page" > docs/regression.md
 
 catalog-speed: build
 	$(REL)/catalog-speed --binary $(PHANTOMDB)

@@ -37,7 +37,7 @@ apart() {
         env PGDATABASE=application "$@"
 }
 lint() {
-    cd "$here" && "$cache/venv/bin/ruff" check -q --no-cache . &&
+    cd "$here" && "$cache/venv/bin/ruff" check -q --no-cache --config ruff.toml . ../scripts &&
         "$cache/node/node_modules/.bin/eslint" --config "$cache/node/eslint.config.mjs" . &&
         rustfmt --check ./*/src/main.rs && echo "ruff, eslint, rustfmt"
 }

@@ -16,6 +16,7 @@
 //! - [`dialog`] sends scripted protocol messages and shows the answers; `src/bin/protocol-diff.rs` compares two servers.
 //! - [`tpch`] runs TPC-H's queries on several engines; `src/bin/tpch.rs` is its program.
 //! - `src/bin/online-ddl.rs` builds indexes beside writers, `src/bin/ddl-speed.rs` times small definitions.
+//! - `src/bin/partitions.rs` times a table of many partitions, and PL/pgSQL in queries.
 //! - `src/bin/cliffs.rs` repeats work that leaves garbage behind.
 //! - `src/bin/with-server.rs` runs any command beside a fresh server or cluster.
 

@@ -9,6 +9,7 @@ use crate::catalog::feature::FAMILIES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::node::SqlNode;
 use crate::parse::Isolation;
+use crate::privilege::tell::is_subject;
 use crate::session::Session;
 use crate::shared::Sessions;
 use crate::{Oid, Result, SqlState, ddl};
@@ -116,11 +117,22 @@ async fn migrate_and_tell(node: &Arc<SqlNode>, whole: &TableDescriptor, table: &
             return;
         }
     }
+    let Some(catalog) = node.catalog.snapshot(whole.database) else { return };
+    tell_of_changes(&catalog, whole, table);
+    if let Err(error) = gather_statistics(node, &catalog, whole).await {
+        tracing::warn!(table, %error, "its partitions have no statistics: run ANALYZE");
+    }
+}
+
+/// What has acted on statements that name a partition, and does so no longer.
+fn tell_of_changes(catalog: &CatalogSnapshot, whole: &TableDescriptor, table: &str) {
     if whole.triggers.iter().any(|trigger| !trigger.each_row) {
         tracing::warn!(table, "its statement triggers no longer run for statements that name a partition");
     }
-    if let Err(error) = gather_statistics(node, whole).await {
-        tracing::warn!(table, %error, "its partitions have no statistics: run ANALYZE");
+    // A partition was changed as a view is: under the policies that hold for its owner.
+    for partition in catalog.children(whole.oid).filter(|it| is_subject(catalog, it.owner, whole)) {
+        let partition = &*partition.name;
+        tracing::warn!(table, partition, "its policies no longer limit changes that name the partition");
     }
 }
 
@@ -138,10 +150,15 @@ async fn migrate(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<u64> {
 }
 
 /// For the partitions of a table that had some.
-async fn gather_statistics(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<()> {
-    let catalog = node.catalog.snapshot(whole.database).filter(|_| node.statistics.of(whole).is_some());
-    let Some(catalog) = catalog else { return Ok(()) };
+async fn gather_statistics(
+    node: &Arc<SqlNode>,
+    catalog: &CatalogSnapshot,
+    whole: &TableDescriptor,
+) -> Result<()> {
+    if node.statistics.of(whole).is_none() {
+        return Ok(());
+    }
     let view = node.db.view(node.db.snapshot_ts());
-    analyze(node, &catalog, whole.oid, &|_| true, view, CancelToken::default()).await?;
+    analyze(node, catalog, whole.oid, &|_| true, view, CancelToken::default()).await?;
     Ok(())
 }

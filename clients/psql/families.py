@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""A dump with partitions, inheritance, triggers and views restores at the server that PGHOST, PGPORT and PGUSER name.
+
+    families.py [POSTGRES]      POSTGRES is a PostgreSQL 15, as in "host=127.0.0.1 port=5432"
+
+The database of families.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs; a dump
+of this server goes back. Without POSTGRES all of it happens here. Each copy must dump like the original, have the same rows
+in each table, and end like it after the same changes. Databases named family_… come and go.
+"""
+import sys
+from pathlib import Path
+
+import screens
+from tools import HERE, PROOFS, compare, copy, database, dump, faults, run, sql
+
+ROWS = r"""
+SELECT format('SELECT %L, t::text FROM ONLY %s t ORDER BY t::text COLLATE "C"', oid::regclass, oid::regclass)
+FROM pg_class WHERE relkind IN ('r', 'm') AND oid >= 16384 ORDER BY oid::regclass::text COLLATE "C" \gexec
+"""
+CHANGES = """
+INSERT INTO parcel (sent, grams) VALUES ('2024-05-05', 7), ('2025-05-05', 8), ('2031-01-01', 9);
+UPDATE parcel SET sent = '2025-06-01' WHERE id = 30;
+UPDATE light SET grams = grams + 1 WHERE id IN (2, 40);
+DELETE FROM carrier WHERE id = 2;
+INSERT INTO claim (region) VALUES ('w');
+INSERT INTO shipped VALUES ('air', 0);
+INSERT INTO ticket SELECT code || 'x', token, price, at, big FROM ticket;
+INSERT INTO own_vehicles DEFAULT VALUES;
+UPDATE vehicle SET colour = 'red';
+ALTER TABLE parcel_24_light ADD CHECK (grams < 5000);
+ALTER TABLE ship DETACH PARTITION ship_new;
+ALTER TABLE vessel DROP COLUMN draught;
+"""
+
+
+def content(place: str) -> list[str]:
+    """Definitions, the rows of each table, and what the views answer."""
+    return dump(place, "--schema-only") + sql(place, ROWS + PROOFS).splitlines()
+
+
+def lives(place: str) -> tuple[list[str], list[str]]:
+    """The content before and after the changes."""
+    before = content(place)
+    sql(place, CHANGES)
+    return before, content(place)
+
+
+def as_script(source: str, target: str) -> None:
+    sql(target, run("pg_dump", source))
+
+
+def as_directory(source: str, target: str) -> None:
+    copy(source, target, ["--format=directory", "-j2"])
+
+
+def main() -> None:
+    there = sys.argv[1] if len(sys.argv) > 1 else HERE
+    utf8 = ("-T", "template0", "-E", "UTF8")
+    found = {}
+    with database(there, "family_original", *utf8) as original:
+        sql(original, Path(screens.path("families.sql")).read_text(encoding="utf-8"))
+        for way in (as_script, as_directory):
+            with database(HERE, "family_copy", *utf8) as here, database(there, "family_back", *utf8) as back:
+                way(original, here)
+                way(here, back)
+                found[f"{way.__name__}, here"] = lives(here)
+                found[f"{way.__name__}, back"] = lives(back)
+        # PostgreSQL's own copy is the measure: a restore changes the order of the columns of some tables that inherit.
+        with database(there, "family_back", *utf8) as twin:
+            as_script(original, twin)
+            expected = lives(twin)
+    for what, (before, after) in found.items():
+        compare(what, expected[0], before)
+        if before == expected[0]:
+            compare(f"{what}, changed", expected[1], after)
+    if faults:
+        sys.exit("\n".join(faults))
+    print(f"partitions, inheritance, triggers and views, there and back as script and with -j 2: {len(expected[0])} lines")
+
+
+if __name__ == "__main__":
+    main()
