@@ -16,6 +16,8 @@ const FAMILIES: &str = "
     create index on pot (note);
     create trigger shout before insert on pot for each row execute function shout();
     insert into pot values (1, 'red', 1, 'a'), (2, 'blue', 1, 'b'), (11, 'red', 2, 'c');
+    create table cup (n int) partition by list (n); create table cup_1 partition of cup for values in (1);
+    create index half on only cup (n);
     create table tool (name text check (name <> '')); create table saw (teeth int) inherits (tool);
     insert into tool values ('axe'); insert into saw values ('jig', 9)";
 
@@ -55,6 +57,12 @@ async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
     db.run(&format!("restore table pot_0 as low from {shelf}")).await;
     assert_eq!(db.rows("select n, pg_partition_root(tableoid) from low order by n").await, "1|low 2|low");
 
+    db.run("delete from pot where maker = 2; drop table jar, lone; delete from maker where id = 2").await;
+    let notices = db.run(&format!("restore table pot as urn from {shelf}")).await;
+    assert_eq!(notices, ["foreign key \"pot_maker_fkey\" comes back as NOT VALID"]);
+    db.refuses("alter table urn validate constraint pot_maker_fkey", "23503").await;
+    db.refuses("insert into urn (n, maker) values (5, 2)", "23503").await;
+
     db.run(&format!("restore table saw as old_saw from {shelf}")).await;
     db.run("alter table old_saw drop constraint tool_name_check").await;
     let notices = db.run(&format!("restore table tool as old_tool from {shelf}")).await;
@@ -79,6 +87,7 @@ async fn copies_of_a_database_have_its_families() {
     there.run(&format!("restore database postgres as restored from {shelf}")).await;
     for copy in [site.session("copied").await, elsewhere.session("restored").await] {
         works_as_pot(&copy, "pot").await;
+        copy.run("create index rest on cup_1 (n); alter index half attach partition rest").await;
         assert_eq!(
             copy.rows("select tableoid::regclass, name from tool order by 2").await,
             "tool|axe saw|jig"

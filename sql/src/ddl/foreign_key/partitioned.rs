@@ -16,7 +16,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 type Made = Vec<(Oid, ForeignKey)>;
 
 /// Gives each partition of a table its copy of a new key.
-pub(super) async fn spread(cx: &mut ExecContext<'_>, table: Oid, key: &ForeignKey) -> Result<Made> {
+pub(in crate::ddl) async fn spread(cx: &mut ExecContext<'_>, table: Oid, key: &ForeignKey) -> Result<Made> {
     let open = partitions_of(cx, table).into_iter().map(|partition| (table, key.clone(), partition));
     let open: Vec<_> = open.collect();
     give_all(cx, open).await
@@ -90,7 +90,7 @@ pub(super) fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<Tabl
 }
 
 /// Writes a table and its partitions as they are: their writers are waited for, and plans of theirs go stale.
-pub(super) async fn write_again(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+pub(in crate::ddl) async fn write_again(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     for member in members(cx, table) {
         change::replace(cx, Descriptor::Table(member)).await?;
     }
@@ -98,7 +98,7 @@ pub(super) async fn write_again(cx: &mut ExecContext<'_>, table: &TableDescripto
 }
 
 /// Looks at the rows of tables with one key, or its copies. The referenced table has no writer.
-pub(super) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -> Result<()> {
+pub(in crate::ddl) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -> Result<()> {
     let mut hold = Hold::Table;
     for (table, key) in keys {
         validate(cx, table, key, hold).await?;

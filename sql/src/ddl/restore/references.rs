@@ -2,14 +2,14 @@
 
 use super::notice;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
-use crate::ddl::foreign_key::{refuse_other_types, unique_index, validate};
+use crate::ddl::foreign_key::partitioned::{spread, validate_all, write_again};
+use crate::ddl::foreign_key::{refuse_other_types, unique_index};
 use crate::ddl::{change, index};
 use crate::exec::access::ExecContext;
-use crate::exec::write::Hold;
 use crate::quote::quote_identifier;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// Adds a key of the backup to `table`: as NOT VALID if a row breaks it, not at all if it has nothing to refer to.
+/// Adds a key of the backup to `table` and its partitions: as NOT VALID if a row breaks it, not at all if it has nothing to refer to.
 pub(super) async fn add(
     then: &CatalogSnapshot,
     old: &ForeignKey,
@@ -25,25 +25,38 @@ pub(super) async fn add(
         }
     };
     key.oid = cx.node.next_oid().await?;
-    // Written again so that plans which do not look for these children go stale. Its writers wait from here on.
-    change::replace(cx, Descriptor::Table(parent)).await?;
-    if !key.not_valid {
-        match validate(cx, table, key.clone(), Hold::Table).await {
-            Err(broken) if broken.code() == SqlState::FOREIGN_KEY_VIOLATION => {
-                key.not_valid = true;
-                let (name, detail) = (&key.name, broken.fields().detail.clone().unwrap_or_default());
-                let hint = format!(
-                    "Mend the rows, then use ALTER TABLE … VALIDATE CONSTRAINT {}.",
-                    quote_identifier(name)
-                );
-                let message = format!("foreign key \"{name}\" comes back as NOT VALID");
-                cx.notice(notice(message).with_detail(detail).with_hint(hint));
-            }
-            checked => checked?,
-        }
+    // So that plans which do not look for these children go stale. Its writers wait from here on.
+    write_again(cx, &parent).await?;
+    child.foreign_keys.push(key.clone());
+    change::replace(cx, Descriptor::Table(child)).await?;
+    let mut all = vec![(table, key.clone())];
+    all.extend(spread(cx, table, &key).await?);
+    if key.not_valid {
+        return Ok(());
     }
-    child.foreign_keys.push(key);
-    change::replace(cx, Descriptor::Table(child)).await
+    match validate_all(cx, all.clone()).await {
+        Err(broken) if broken.code() == SqlState::FOREIGN_KEY_VIOLATION => {
+            let (name, detail) = (&key.name, broken.fields().detail.clone().unwrap_or_default());
+            let hint = format!(
+                "Mend the rows, then use ALTER TABLE … VALIDATE CONSTRAINT {}.",
+                quote_identifier(name)
+            );
+            let message = format!("foreign key \"{name}\" comes back as NOT VALID");
+            cx.notice(notice(message).with_detail(detail).with_hint(hint));
+            mark_not_valid(&all, cx).await
+        }
+        checked => checked,
+    }
+}
+
+/// Each key comes with its table.
+async fn mark_not_valid(keys: &[(Oid, ForeignKey)], cx: &mut ExecContext<'_>) -> Result<()> {
+    for (table, key) in keys {
+        let mut table = index::current(cx, *table)?;
+        table.foreign_keys.iter_mut().filter(|own| own.oid == key.oid).for_each(|own| own.not_valid = true);
+        change::replace(cx, Descriptor::Table(table)).await?;
+    }
+    Ok(())
 }
 
 /// The referenced table here, and the key to it.

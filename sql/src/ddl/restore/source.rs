@@ -130,7 +130,10 @@ async fn read<T: Send>(
 /// No job comes back, so nobody would finish these.
 fn take_unfinished(catalog: &mut CatalogSnapshot) -> Vec<(Oid, SqlError)> {
     let found = lasting(catalog).into_iter().filter_map(|object| match object {
-        Descriptor::Index(index) if !index.is_valid() => {
+        // That of a partitioned table waits for ATTACH PARTITION, not for a job.
+        Descriptor::Index(index)
+            if !index.is_valid() && catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) =>
+        {
             let message = format!("index \"{}\" is left out: it was still being built", index.name);
             Some((index.oid, index.table, message))
         }
