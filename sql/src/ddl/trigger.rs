@@ -20,7 +20,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     let (role, catalog) = (cx.info.role, cx.txn.catalog().snapshot());
     relation::require_trigger(catalog, role, &table)?;
     relation::refuse_misplaced(create, catalog, &table)?;
-    change::exclude_users(cx, &table).await?;
+    change::exclude_writers(cx, &table).await?;
     let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
         let message = format!("function {}() does not exist", display(&create.function));
         SqlError::new(SqlState::UNDEFINED_FUNCTION, message)

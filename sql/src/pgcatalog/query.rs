@@ -44,7 +44,7 @@ pub(super) fn query(
 }
 
 impl<'a> Printer<'a> {
-    /// A query; `columns`: the names of its results where they are not its own.
+    /// A query; `columns`: the names of its results where they are not its own, `None`: nobody uses their names.
     fn query(&mut self, query: &'a Query, columns: Option<&[String]>) {
         let names = self.range_names(query);
         self.scopes.push(Scope::Query(query, names, ColumnNames::of(query, self.then)));
@@ -183,7 +183,7 @@ impl<'a> Printer<'a> {
                 Some(false) => " AS NOT MATERIALIZED (",
             });
             self.line("", 0);
-            self.query(body, None);
+            self.query(body, Some(&[]));
             self.line("", 0);
             self.text(")");
             self.traversal(cte);
@@ -302,7 +302,7 @@ impl<'a> Printer<'a> {
                 _ => None,
             };
             let wanted = columns.and_then(|names| names.get(at)).unwrap_or(&target.name);
-            if own.as_ref() != Some(wanted) && !(wanted == "?column?" && self.scopes.len() > 1) {
+            if own.as_ref() != Some(wanted) && !(wanted == "?column?" && columns.is_none()) {
                 let wanted = quote_identifier(wanted);
                 self.text(&format!(" AS {wanted}"));
             }
@@ -422,7 +422,7 @@ impl<'a> Printer<'a> {
                 Some(view) => self.relation(view.oid()),
                 None => {
                     self.text(if *lateral { "LATERAL (" } else { "(" });
-                    self.query(inner, None);
+                    self.query(inner, Some(&[]));
                     self.text(")");
                     String::new()
                 }

@@ -564,7 +564,8 @@ impl Change<'_, '_> {
 
     /// Locks a key; its newest row, the transaction's own writes included.
     async fn lock_latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
-        let locked = self.lock(key, LockMode::Update).await?;
+        // Who only relies on the key goes on: a change of the key locks more.
+        let locked = self.lock(key, LockMode::NoKeyUpdate).await?;
         self.newest(key, locked).await
     }
 
