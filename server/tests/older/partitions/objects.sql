@@ -41,6 +41,7 @@ CREATE TABLE remark_ab PARTITION OF remark FOR VALUES IN ('a', 'b', NULL);
 CREATE TABLE remark_rest PARTITION OF remark DEFAULT;
 INSERT INTO remark (kind, day, reading, place)
   SELECT (ARRAY['a', 'b', 'c', NULL])[1 + id % 4], day, id, id FROM reading WHERE station = 1 AND id < 100;
+CREATE INDEX remark_odd ON remark (no) WHERE place % 2 = 1;
 CREATE TABLE heard (what text);
 CREATE FUNCTION hear() RETURNS trigger LANGUAGE plpgsql AS $$
   BEGIN INSERT INTO public.heard VALUES (TG_LEVEL || ' ' || TG_TABLE_NAME); RETURN NULL; END $$;

@@ -14,6 +14,7 @@ SELECT count(*), max(day) FROM lately;
 SELECT count(*), md5(string_agg(r::text, ' ' ORDER BY no)) FROM remark_ab r;
 SELECT count(*), md5(string_agg(r::text, ' ' ORDER BY no)) FROM remark_rest r;
 SELECT no FROM remark WHERE place = 9 AND kind = 'b';
+SELECT no FROM remark_ab WHERE no BETWEEN 1 AND 12 AND place % 2 = 1 ORDER BY no;
 SELECT count(*), sum(id), sum(length(filler)) FROM wide_a;
 SELECT count(*), sum(id), sum(length(filler)) FROM wide;
 SELECT k FROM stray ORDER BY k;

@@ -5,7 +5,7 @@ use crate::ddl::fill::Filler;
 use crate::exec::access::ExecContext;
 use crate::expr::{CallContext, EvalContext};
 use crate::shared::backups::Image;
-use crate::table::{IndexCodec, IndexSource, Partitions, TableCodec};
+use crate::table::{IndexCodec, IndexSource, Partitions, TableCodec, layout_columns};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use rustc_hash::FxHashMap;
@@ -140,15 +140,24 @@ impl Spreader<'_> {
     /// Each entry of an index goes where its row has gone.
     async fn entries(&mut self, number: usize, index: &IndexCodec, cx: &mut ExecContext<'_>) -> Result<()> {
         let (codec, wanted) = (self.codec, key_columns(self.partitions));
+        // What a row does not store, its key tells: then the row need not be looked up.
+        let stored = layout_columns(&codec.table);
+        let is_in_key = wanted.iter().all(|column| !stored.contains(&(*column as i16 + 1)));
         let (mut scan, mut block) = (Image::scan(self.view, index.span()), KvBlock::default());
         let (mut values, mut entries) = (vec![Datum::Null; codec.width()], 0);
         while scan.next_block(&mut block).await? {
             for at in 0..block.len() {
                 let (entry, value) = (block.key(at), block.row(at));
                 let key = codec.key_from_suffix(index.row_suffix(entry, value)?);
-                // A function that was not as immutable as declared leaves entries of deleted rows behind.
-                let Some(row) = self.view.get(&key).await.map_err(txn_error)? else { continue };
-                codec.decode(&key, &row, &wanted, &mut values)?;
+                if is_in_key {
+                    for &column in &wanted {
+                        values[column] = codec.absent(&key, column)?;
+                    }
+                } else {
+                    // A function that was not as immutable as declared leaves entries of deleted rows behind.
+                    let Some(row) = self.view.get(&key).await.map_err(txn_error)? else { continue };
+                    codec.decode(&key, &row, &wanted, &mut values)?;
+                }
                 let partition = partition_of(self.partitions, &self.eval, &values)?;
                 self.push(partition, number, entry, value);
             }
