@@ -1,8 +1,10 @@
 //! Geometric types: what applications ask of points, boxes, circles, segments and polygons.
 //!
 //! Comparisons of coordinates allow PostgreSQL's tolerance of 1e-6. `perpendicular`: from a point to lines and segments.
+//! `relations`: of circles, and of polygons.
 
 mod perpendicular;
+pub(crate) mod relations;
 
 use super::args::{division_by_zero, float8, integer_range};
 use super::{KernelContext, Table};

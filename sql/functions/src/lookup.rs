@@ -25,6 +25,7 @@ const FAMILIES: &[&[Table]] = &[
         bit::TABLE,
         network::TABLE,
         geometric::TABLE,
+        geometric::relations::TABLE,
         xml::TABLE,
         enums::TABLE,
         lsn::TABLE,

@@ -258,6 +258,9 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
         (Descriptor::Index(found), AlterAction::AttachIndex(part)) => {
             index::partitioned::attach(cx, found, part).await
         }
+        (Descriptor::Index(found), AlterAction::IndexStatistics { place, target }) => {
+            hint::set_of_index(cx, found, *place, *target).await
+        }
         (Descriptor::Index(found), AlterAction::SetOptions(options)) => {
             options.iter().try_for_each(|(name, _)| index::check_option(found.method, name))?;
             let mut index = found.clone();

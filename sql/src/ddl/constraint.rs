@@ -23,11 +23,14 @@ pub(super) fn of_column(
             columns: vec![AstColumn::from(own())],
             ..key.clone()
         }),
-        ColumnOption::Unique(unique) => TableConstraint::Unique(UniqueConstraint {
-            name: name.cloned(),
-            columns: vec![AstColumn::from(own())],
-            ..unique.clone()
-        }),
+        ColumnOption::Unique(unique) => {
+            let (name, has_one_null) = crate::parse::keys::unique_name(name);
+            let mut key = UniqueConstraint { name, columns: vec![AstColumn::from(own())], ..unique.clone() };
+            if has_one_null {
+                key.nulls_distinct = sqlparser::ast::NullsDistinctOption::NotDistinct;
+            }
+            TableConstraint::Unique(key)
+        }
         ColumnOption::ForeignKey(key) => TableConstraint::ForeignKey(ForeignKeyConstraint {
             name: name.cloned(),
             columns: vec![own()],

@@ -81,6 +81,35 @@ pub(super) fn reset_options(kept: &mut Vec<(String, String)>, names: &[String]) 
     kept.retain(|(name, _)| !names.contains(name));
 }
 
+/// ALTER INDEX … ALTER COLUMN … SET STATISTICS.
+pub(super) async fn set_of_index(
+    cx: &mut ExecContext<'_>,
+    index: &IndexDescriptor,
+    place: i16,
+    target: i64,
+) -> Result<()> {
+    let target = statistics_target(cx, target)?;
+    let (names, at) = (index.column_names(&super::index::current(cx, index.table)?), place as usize - 1);
+    let Some(name) = names.get(at) else {
+        let message = format!("column number {place} of relation \"{}\" does not exist", index.name);
+        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
+    };
+    let refused = |kind: &str| {
+        unfit(format!("cannot alter statistics on {kind} column \"{name}\" of index \"{}\"", index.name))
+    };
+    match index.columns.get(at) {
+        None => return Err(refused("included")),
+        Some(column) if column.expr.is_none() => {
+            return Err(refused("non-expression").with_hint("Alter statistics on table column instead."));
+        }
+        Some(_) => {}
+    }
+    let mut index = index.clone();
+    index.statistics_targets.retain(|(other, _)| *other != place);
+    index.statistics_targets.extend(target.map(|target| (place, target)));
+    change::replace(cx, Descriptor::Index(index)).await
+}
+
 fn statistics_target(cx: &mut ExecContext<'_>, target: i64) -> Result<Option<i16>> {
     if target < -1 {
         return Err(invalid(format!("statistics target {target} is too low")));

@@ -138,9 +138,10 @@ pub(super) fn check_option(method: AccessMethod, name: &str) -> Result<()> {
     Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
 }
 
-/// 22023 for a number that an option of the extension `vector` does not take.
+/// 22023 for a number that an option does not take.
 fn refuse_beyond(method: AccessMethod, name: &str, value: &str) -> Result<()> {
     let (least, most) = match (method, name) {
+        (_, "fillfactor") => (10, 100),
         (AccessMethod::Hnsw, "m") => (2, 100),
         (AccessMethod::Hnsw, "ef_construction") => (4, 1000),
         (AccessMethod::IvfFlat, "lists") => (1, 32768),
@@ -367,7 +368,9 @@ pub(super) fn generated_name(
         _ => "excl",
     };
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, suffix, |_| false)
+    let taken =
+        |name: &str| index.constraint != Oid::NONE && super::constraint::has_constraint(cx, table, name);
+    made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, suffix, taken)
 }
 
 /// What a column adds to the name of its index. The text of an expression has the user's functions by OID.

@@ -3,7 +3,7 @@
 use super::dependency::Object;
 use super::index::{self, NewIndex, current, generated_name, included, partitioned};
 use super::names::fold;
-use super::{change, drop, foreign_key, rewrite, table as tables};
+use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
 use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -55,6 +55,10 @@ async fn add(
 ) -> Result<()> {
     let mut index = IndexDescriptor { unique: true, constraint: cx.node.next_oid().await?, ..index };
     index.name = name.map_or_else(|| generated_name(cx, &table, &index), fold);
+    // The name of an index is refused when that is made.
+    if cx.txn.catalog().snapshot().relation(table.schema, &index.name).is_none() {
+        constraint::refuse_taken(cx, &table, &index.name)?;
+    }
     let made = if index.primary {
         forbid_nulls_below(cx, &table, &index.columns, only).await?;
         primary_key(cx, table, NewIndex(index)).await?

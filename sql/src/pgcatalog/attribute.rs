@@ -218,7 +218,10 @@ fn index(names: &Names<'_>, index: &IndexDescriptor, rows: &mut Vec<Row>) {
             },
             (_, ty) => ty.unwrap_or(TypeRef::of(Oid::TEXT)),
         };
-        rows.push(plain(index.oid, &name, ty, at, false).row(names));
+        let mut column = plain(index.oid, &name, ty, at, false);
+        let target = index.statistics_targets.iter().find(|(place, _)| *place == at);
+        column.hints.statistics_target = target.map(|(_, target)| *target);
+        rows.push(column.row(names));
     }
 }
 

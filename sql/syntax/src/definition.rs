@@ -444,6 +444,11 @@ pub enum AlterAction {
     Logged(bool),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
+    /// SET STATISTICS of a column of an index, by its place from 1.
+    IndexStatistics {
+        place: i16,
+        target: i64,
+    },
     /// ATTACH PARTITION of an index.
     AttachIndex(ObjectName),
     /// DISABLE and ENABLE TRIGGER.

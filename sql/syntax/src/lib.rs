@@ -5,7 +5,7 @@
 //! - `rewrite`: clauses that the crate does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
-//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: ON ONLY, and the columns of SET NULL.
+//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
 //! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.

@@ -119,7 +119,7 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
 
 fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Body> {
     place::take(&mut tokens)?;
-    crate::keys::take(&mut tokens)?;
+    crate::keys::take(text, &mut tokens, end)?;
     let mut cursor = Cursor::new(text, &tokens, end);
     if let Some(body) = backup::backup(&mut cursor)? {
         return Ok(body);

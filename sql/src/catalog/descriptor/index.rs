@@ -51,6 +51,9 @@ pub struct IndexDescriptor {
     /// Whether a replica knows the table's rows by it.
     #[serde(default)]
     pub replica_identity: bool,
+    /// SET STATISTICS of expressions, by their places from 1. It is kept and shown.
+    #[serde(default)]
+    pub statistics_targets: Vec<(i16, i16)>,
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,

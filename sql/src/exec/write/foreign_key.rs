@@ -73,7 +73,7 @@ pub(super) async fn settle(
 }
 
 /// Whether two rows have the same values in some columns; a null is never the same.
-pub(super) fn same(codec: &TableCodec, columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+fn same(codec: &TableCodec, columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
     columns.iter().all(|c| match (&old[*c], &new[*c]) {
         (Datum::Null, Datum::Null) => true,
         (Datum::Null, _) | (_, Datum::Null) => false,

@@ -12,6 +12,7 @@ use super::trigger::Changed;
 use super::{constraint, foreign_key};
 use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
+use crate::exec::access::deferred::packed::push_values;
 use crate::exec::access::{Timing, lock_relation};
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
 use crate::info::{Behalf, SessionInfo};
@@ -117,9 +118,7 @@ impl Change<'_, '_> {
     ) -> Result<()> {
         let (reference, (old, new)) = (&task.reference, &*task.row);
         let key: Vec<Datum> = reference.parent_columns.iter().map(|c| old[*c].clone()).collect();
-        let stays = new
-            .as_ref()
-            .is_some_and(|new| foreign_key::same(&reference.parent, &reference.parent_columns, old, new));
+        let stays = new.as_ref().is_some_and(|new| is_identical(&reference.parent_columns, old, new));
         if stays || key.iter().any(Datum::is_null) {
             return Ok(());
         }
@@ -322,6 +321,16 @@ fn moves_below_key(catalog: &CatalogSnapshot, referenced: Oid, target: &TableDes
             target.name
         ))
         .with_hint(format!("Consider defining the foreign key on table \"{}\".", target.name))
+}
+
+/// Whether a key is written as it was. One that is equal, and no more, has changed: 1.5 to 1.50.
+fn is_identical(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+    let packed = |row: &[Datum]| {
+        let mut bytes = vec![];
+        push_values(&columns.iter().map(|at| &row[*at]).collect::<Vec<_>>(), &mut bytes);
+        bytes
+    };
+    packed(old) == packed(new)
 }
 
 fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Compiled)>> {

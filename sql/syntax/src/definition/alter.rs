@@ -305,7 +305,22 @@ fn alter_constraint(c: &mut Cursor<'_>) -> Result<AlterAction> {
     Ok(AlterAction::AlterConstraint { name, deferrable, initially_deferred })
 }
 
+/// `number SET STATISTICS target`.
+fn index_statistics(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    let at = c.offset();
+    let place = c.integer()?.and_then(|place| i16::try_from(place).ok()).filter(|place| *place > 0);
+    c.expect(&["set", "statistics"])?;
+    let target = c.integer()?.ok_or_else(|| c.error())?;
+    let message = "column number must be in range from 1 to 32767";
+    let place =
+        place.ok_or_else(|| SqlError::new(sql_types::SqlState::INVALID_PARAMETER_VALUE, message).at(at))?;
+    Ok(AlterAction::IndexStatistics { place, target })
+}
+
 fn column_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
+    if matches!(c.peek(), Some(Token::Number(..))) {
+        return index_statistics(c);
+    }
     let column = c.ident()?;
     if c.take(&["type"]) || c.take(&["set", "data", "type"]) {
         return set_type(c, column);
