@@ -6,6 +6,7 @@ use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
 use super::constraint::tables;
+use super::expression::{self, Kind};
 use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::relation::PG_CLASS;
@@ -128,7 +129,17 @@ fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
                 cx.catalog.index(index.parent).map_or(Oid::NONE, |it| it.constraint),
             ));
         }
-        rows.extend(index.columns.iter().map(|c| row(dependent, column(c.column), 'a')));
+        let plain = index.columns.iter().map(|c| c.column).filter(|number| *number != 0);
+        let plain = BTreeSet::from_iter(plain.chain(index.include.iter().copied()));
+        let plain = if plain.is_empty() { BTreeSet::from([0]) } else { plain };
+        rows.extend(plain.into_iter().map(|number| row(dependent, column(number), 'a')));
+        let read = |text: &String| {
+            let bound = expression::bound(&cx.names(), table, Kind::Expression, text);
+            bound.map(|expr| expression::columns_read(&expr)).unwrap_or_default()
+        };
+        let of_columns = BTreeSet::from_iter(index.columns.iter().flat_map(|c| &c.expr).flat_map(read));
+        let of_texts = of_columns.into_iter().chain(index.predicate.iter().flat_map(read));
+        rows.extend(of_texts.map(|number| row(own, column(number), 'a')));
         rows.extend(part_of(own, index.parent));
     }
     let derived = cx.catalog.derived_keys(table);

@@ -32,7 +32,7 @@ struct Class<'a> {
     of_type: Oid,
     owner: Oid,
     method: Oid,
-    file: u64,
+    file: Oid,
     has_index: bool,
     shared: bool,
     persistence: char,
@@ -66,7 +66,7 @@ impl Class<'_> {
             oid(self.of_type),
             oid(self.owner),
             oid(self.method),
-            oid(Oid(self.file as u32)),
+            oid(self.file),
             oid(if self.shared { Oid(1664) } else { Oid::NONE }),
             Datum::Int4(0),
             // Not known, as PostgreSQL has it before the first ANALYZE.
@@ -171,7 +171,7 @@ fn plain(oid: Oid, name: &str, schema: Oid) -> Class<'_> {
         of_type: Oid::NONE,
         owner: Oid::BOOTSTRAP_ROLE,
         method: Oid::NONE,
-        file: 0,
+        file: Oid::NONE,
         has_index: false,
         shared: false,
         persistence: 'p',
@@ -212,8 +212,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             row_type: derived::row_type(t.oid),
             owner: t.owner,
             method: if t.partitioned.is_some() { Oid::NONE } else { HEAP },
-            // The OID that the storage was made for.
-            file: if t.partitioned.is_some() { 0 } else { t.storage_id & u64::from(u32::MAX) },
+            file: file_of(catalog, descriptor),
             has_index: catalog.indexes_of(t.oid).next().is_some(),
             persistence: persistence(t),
             columns: t.columns.len(),
@@ -240,11 +239,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             owner: catalog.table(i.table).map_or(Oid::BOOTSTRAP_ROLE, |t| t.owner),
             method: i.method.oid(),
             options: options(&i.options),
-            file: if catalog.table(i.table).is_some_and(|t| t.partitioned.is_some()) {
-                0
-            } else {
-                u64::from(i.oid.0)
-            },
+            file: file_of(catalog, descriptor),
             has_partitions: catalog.index_parts(i).next().is_some(),
             is_index_part: i.parent != Oid::NONE,
             kind: match catalog.table(i.table) {
@@ -256,7 +251,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
         },
         Descriptor::Sequence(s) => Class {
             owner: s.owner,
-            file: u64::from(s.oid.0),
+            file: file_of(catalog, descriptor),
             kind: 'S',
             persistence: match (s.temporary, s.unlogged) {
                 (true, _) => 't',
@@ -288,6 +283,23 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
         },
         _ => return None,
     })
+}
+
+/// `relfilenode`: another one whenever a relation is stored anew; none where nothing is stored.
+pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
+    match relation {
+        // The OID that the storage was made for.
+        Descriptor::Table(table) if table.partitioned.is_none() => Oid(table.storage_id as u32),
+        Descriptor::Index(index) if catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) => {
+            // One that was built beside writers has an OID for its number.
+            match index.number {
+                number if Oid(number) >= Oid::FIRST_USER => Oid(number),
+                number => derived::member(index.oid, number),
+            }
+        }
+        Descriptor::Sequence(sequence) => sequence.oid,
+        _ => Oid::NONE,
+    }
 }
 
 /// Foreign keys are triggers in PostgreSQL, on both sides; psql shows none where this is false.

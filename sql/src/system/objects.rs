@@ -32,13 +32,13 @@ pub(super) const TABLE: Table = &[
         let Some(Datum::Int2(column)) = args.get(1) else { return Err(wrong("smallint")) };
         Ok(Datum::Bool(updatable::column(&cx.names(), oid(args, 0)?, *column, triggers(args.get(2)))))
     }),
-    ("pg_relation_filenode", |cx, args| {
-        let relation = oid(args, 0)?;
-        Ok(if has_storage(&cx.names(), relation) { Datum::Oid(relation) } else { Datum::Null })
-    }),
+    ("pg_relation_filenode", |cx, args| Ok(file(cx.catalog, oid(args, 0)?).map_or(Datum::Null, Datum::Oid))),
     ("pg_filenode_relation", |cx, args| {
-        let relation = oid(args, 1)?;
-        Ok(if has_storage(&cx.names(), relation) { Datum::Oid(relation) } else { Datum::Null })
+        let wanted = oid(args, 1)?;
+        let mut relations = std::iter::once(wanted).chain(cx.catalog.objects().map(|object| object.oid()));
+        Ok(relations
+            .find(|relation| file(cx.catalog, *relation) == Some(wanted))
+            .map_or(Datum::Null, Datum::Oid))
     }),
     ("pg_sequence_parameters", |cx, args| {
         let sequence = sequence_of(cx.catalog, oid(args, 0)?)?;
@@ -215,11 +215,11 @@ fn triggers(included: Option<&Datum>) -> Triggers {
     if matches!(included, Some(Datum::Bool(true))) { Triggers::Count } else { Triggers::Ignored }
 }
 
-fn has_storage(names: &Names<'_>, relation: Oid) -> bool {
-    match names.catalog.get(relation).map(|d| &**d) {
-        Some(Descriptor::Table(table)) => table.partitioned.is_none(),
-        Some(Descriptor::Index(_) | Descriptor::Sequence(_)) => true,
-        Some(_) => false,
-        None => virtual_table_by_oid(relation).is_some_and(|table| table.kind == 'r'),
+fn file(catalog: &CatalogSnapshot, relation: Oid) -> Option<Oid> {
+    match catalog.get(relation) {
+        Some(found) => {
+            Some(crate::pgcatalog::relation::file_of(catalog, found)).filter(|file| *file != Oid::NONE)
+        }
+        None => virtual_table_by_oid(relation).filter(|table| table.kind == 'r').map(|table| table.oid),
     }
 }

@@ -66,6 +66,11 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
     if table.foreign_keys.iter().all(|key| key.parent == Oid::NONE) {
         return Ok(());
     }
+    // A check that waits would no longer look into the partition.
+    let catalog = cx.txn.catalog().snapshot();
+    catalog
+        .partitioned_above(&table)
+        .try_for_each(|above| change::refuse_waiting(cx, above, "ALTER TABLE"))?;
     let copies = table.foreign_keys.iter_mut().filter(|key| key.parent != Oid::NONE);
     let mut referenced = vec![];
     for key in copies {

@@ -9,8 +9,8 @@ use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::Triggers;
-use crate::words::Fires;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::words::{Fires, Privileges};
+use crate::{Oid, Result, SqlError, SqlState, privilege};
 use sqlparser::ast::{Ident, ObjectName};
 
 fn shows_rows_with_tables(trigger: &Trigger) -> bool {
@@ -90,6 +90,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<Lacking>, or_replace: 
     while let Some((table, trigger, partition)) = open.pop() {
         cx.cancel.check()?;
         let (table, mut partition) = (current(cx, table)?, current(cx, partition)?);
+        require_rights(cx, &partition, &trigger)?;
         let columns = partition.numbers_of(&table, &trigger.columns);
         let mut copy = Trigger {
             oid: cx.node.next_oid().await?,
@@ -115,6 +116,14 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<Lacking>, or_replace: 
         change::replace(cx, Descriptor::Table(partition)).await?;
     }
     Ok(())
+}
+
+/// A copy takes the rights that a trigger of the partition's own would.
+fn require_rights(cx: &ExecContext<'_>, partition: &TableDescriptor, trigger: &Trigger) -> Result<()> {
+    let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
+    privilege::Object::table(partition).require(catalog, role, Privileges::TRIGGER, &partition.name)?;
+    let Some(function) = catalog.function(trigger.function) else { return Ok(()) };
+    privilege::Object::function(function).require(catalog, role, Privileges::EXECUTE, &function.name)
 }
 
 /// A trigger and its copies, each with its table.

@@ -8,7 +8,7 @@ use super::children::has_children;
 use super::key_side::{Leaf, Side, enter_referenced, referenced_leaf};
 use super::key_value::as_key;
 use super::{Hold, References};
-use crate::catalog::{CatalogSnapshot, schema_name};
+use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::read::{lookup, table_cursor};
@@ -282,8 +282,9 @@ pub(crate) async fn refuse_leaving(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let catalog = cx.txn.catalog().shared().clone();
-    let leaving = Leaf::new(&catalog, reference.referenced(), partition)?;
-    let within: FxHashSet<Oid> = leaves_of(&catalog, &leaving.codec).into_iter().collect();
+    let codec = TableCodec::of(&catalog, partition)?;
+    let leaving = &codec.table;
+    let within: FxHashSet<Oid> = leaves_of(&catalog, &codec).into_iter().collect();
     let view = cx.txn.open(cx.node).fresh_view().pinned();
     for table in leaves_of(&catalog, &reference.child) {
         let leaf = Leaf::new(&catalog, reference.referencing(), table)?;
@@ -300,7 +301,7 @@ pub(crate) async fn refuse_leaving(
                         .is_some_and(|it| within.contains(&it.codec.table.oid))
                     && is_in_partition(reference, &key, &catalog, &view).await?
                 {
-                    return Err(cannot_leave(reference, leaving.side(), &key, cx));
+                    return Err(cannot_leave(reference, leaving, &key, cx));
                 }
             }
         }
@@ -310,18 +311,17 @@ pub(crate) async fn refuse_leaving(
 
 fn cannot_leave(
     reference: &ForeignKeyPlan,
-    leaving: Side<'_>,
+    partition: &TableDescriptor,
     key: &[&Datum],
     cx: &ExecContext<'_>,
 ) -> SqlError {
     let (eval, child) = (EvalContext { call: cx.call(), params: &[] }, &reference.child);
-    let partition = &leaving.codec.table;
     let name = eval.call.catalog.name_of_key_at((&child.table, &reference.key), partition);
     let message =
         format!("removing partition \"{}\" violates foreign key constraint \"{name}\"", partition.name);
     let detail = format!(
         "Key {}={} is still referenced from table \"{}\".",
-        names(leaving.codec, leaving.columns),
+        names(child, &reference.child_columns),
         texts(child, &reference.child_columns, key, &eval),
         child.table.name
     );

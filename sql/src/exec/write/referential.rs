@@ -66,6 +66,7 @@ impl Change<'_, '_> {
     /// The same for a row that has moved to another partition: it is gone for the keys that do not lead there too.
     pub(super) fn left_partition(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
         let (modify, target, catalog) = (self.modify, &self.statement.codec.table, self.eval.call.catalog);
+        let statement = self.statement;
         for reference in &modify.referenced_by {
             let referenced = reference.key.referenced_table;
             let is_above = |above: &TableDescriptor| above.oid == referenced;
@@ -73,7 +74,15 @@ impl Change<'_, '_> {
             if !follows && referenced != modify.codec.table.oid {
                 return Err(moves_below_key(catalog, referenced, target));
             }
-            let row = self.replaced(old, new.clone().filter(|_| follows))?;
+            // An update is one of the target, which messages name.
+            let of_target = statement.referenced_by.iter().find(|own| own.key.oid == reference.key.oid);
+            let (reference, row) = match (of_target, &new) {
+                (Some(own), Some(new)) => {
+                    let [old, new] = [old, &new[..]].map(|row| self.written().as_named(row).into_owned());
+                    (own, self.replaced(&old, Some(new))?)
+                }
+                _ => (reference, self.replaced(old, new.clone().filter(|_| follows))?),
+            };
             self.referenced.push(Task { reference: reference.clone(), row });
         }
         Ok(())
