@@ -22,6 +22,7 @@ pub(super) async fn table(
     };
     change::require_owner(cx, dependency::kind_word(&found), &table.name, drop::owner_of(&found, catalog))?;
     match index {
+        Some(index) if table.partitioned.is_some() => choose_parts(table, index, cx).await,
         Some(_) => choose(table, index, cx).await,
         None if catalog.indexes_of(table.oid).any(|index| index.clustered) => Ok(()),
         None => {
@@ -31,20 +32,39 @@ pub(super) async fn table(
     }
 }
 
+/// Each partition that stores rows is clustered on its part of an index.
+async fn choose_parts(table: &TableDescriptor, index: &Ident, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (catalog, name) = (cx.txn.catalog().shared().clone(), fold(index));
+    let index = catalog.indexes_of(table.oid).find(|index| index.name == name);
+    let index = index.ok_or_else(|| no_index(&name, table))?;
+    for leaf in catalog.family(table.oid).into_iter().filter(|member| member.partitioned.is_none()) {
+        if let Some(part) = catalog.index_within(index.oid, leaf.oid) {
+            choose(leaf, Some(&Ident::with_quote('"', part.name.clone())), cx).await?;
+        }
+    }
+    Ok(())
+}
+
+fn no_index(name: &str, table: &TableDescriptor) -> SqlError {
+    let message = format!("index \"{name}\" for table \"{}\" does not exist", table.name);
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+}
+
 /// The index that a table is clustered on from now on; `None`: no one.
 pub(super) async fn choose(
     table: &TableDescriptor,
     index: Option<&Ident>,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
+    if table.partitioned.is_some() {
+        let message = "cannot mark index clustered in partitioned table";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     let mut indexes: Vec<IndexDescriptor> =
         cx.txn.catalog().snapshot().indexes_of(table.oid).cloned().collect();
     let name = index.map(fold);
     if let Some(name) = &name {
-        let found = indexes.iter().find(|index| index.name == *name).ok_or_else(|| {
-            let message = format!("index \"{name}\" for table \"{}\" does not exist", table.name);
-            SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-        })?;
+        let found = indexes.iter().find(|index| index.name == *name).ok_or_else(|| no_index(name, table))?;
         let refused = |message| Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         if !matches!(found.method, AccessMethod::Btree | AccessMethod::Gist) {
             return refused(format!(

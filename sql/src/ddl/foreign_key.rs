@@ -11,7 +11,7 @@ use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
 use crate::bind::Names;
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor,
+    CatalogSnapshot, Descriptor, ForeignKey, IndexDescriptor, Persistence, ReferentialAction, TableDescriptor,
 };
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
@@ -41,6 +41,7 @@ pub(super) async fn add(
     let mut table = current(cx, oid)?;
     let (set, parent_name) = unmarked(&key.foreign_table);
     let parent = self::table(&parent_name, cx)?;
+    refuse_fleeting(&table, &parent)?;
     if table.partitioned.is_some() && (only || not_valid) {
         return Err(on_partitioned(&table, &parent, only));
     }
@@ -61,6 +62,10 @@ pub(super) async fn add(
         [] => parent.key_columns.clone(),
         given => numbers(&parent, given)?,
     };
+    if (1..referenced_columns.len()).any(|at| referenced_columns[..at].contains(&referenced_columns[at])) {
+        let message = "foreign key referenced-columns list must not contain duplicates";
+        return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
+    }
     if columns.len() != referenced_columns.len() {
         let message = "number of referencing and referenced columns for foreign key disagree";
         return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
@@ -132,6 +137,22 @@ fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool)
     );
     let error = SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
     if only { error } else { error.with_detail("This feature is not yet supported on partitioned tables.") }
+}
+
+/// Refuses a referenced table whose rows go without asking: those of a materialized view, or of a session.
+fn refuse_fleeting(table: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
+    if parent.materialized.is_some() {
+        let message = format!("referenced relation \"{}\" is not a table", parent.name);
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    }
+    let message = match (table.persistence, parent.persistence) {
+        (Persistence::Permanent, Persistence::Temporary) => "permanent tables may reference only permanent",
+        (Persistence::Unlogged, Persistence::Temporary) => {
+            "unlogged tables may reference only permanent or unlogged"
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, format!("constraints on {message} tables")))
 }
 
 /// The name of a key that was given none.
