@@ -105,7 +105,7 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'sta
 fn columns_of(table: &TableDescriptor, sample: &mut Sample) -> BTreeMap<i16, ColumnStatistics> {
     let (rows, values) = (sample.rows, sample.values());
     let mut columns = BTreeMap::new();
-    for column in table.live_columns() {
+    for column in table.live_columns().filter(|_| rows > 0) {
         let at = column.number as usize - 1;
         columns.insert(column.number, column_statistics(column.ty, rows, values.iter().map(|row| &row[at])));
     }

@@ -82,12 +82,12 @@ impl Compiler<'_> {
                 left: self.all(left)?,
                 right: self.all(right)?,
             },
-            ExprKind::ArrayOp { function, all, left, array, .. } => Node::ArrayOp {
-                callee: callee(*function, [&**left, &**array], Oid::BOOL)?,
-                all: *all,
-                left: self.boxed(left)?,
-                array: self.boxed(array)?,
-            },
+            ExprKind::ArrayOp { function, all, left, array, .. } => {
+                // The function gets elements.
+                let element = Registry::get().array_element(array.ty.oid).map_or(array.ty, TypeRef::of);
+                let callee = callee(*function, [&**left, &Expr::constant(Datum::Null, element)], Oid::BOOL)?;
+                Node::ArrayOp { callee, all: *all, left: self.boxed(left)?, array: self.boxed(array)? }
+            }
             ExprKind::Subscript { arg, subscripts } => self.subscript(arg, subscripts)?,
             ExprKind::Field { arg, field } => Node::Field {
                 arg: self.boxed(arg)?,

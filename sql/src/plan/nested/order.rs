@@ -15,6 +15,7 @@ use crate::ir::{
     XMIN, rewrite,
 };
 use crate::plan::conjuncts_of;
+use crate::plan::key_subquery::key_subquery;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
@@ -307,6 +308,14 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
             lift(condition, Some(*range), &mut known, &mut items)?;
         }
     }
+    // A value that rules out partitions is needed before they are read.
+    if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) {
+        let mut conditions: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+        for condition in conditions.iter_mut().filter(|condition| names_partitions(query, condition)) {
+            lift(condition, None, &mut known, &mut items)?;
+        }
+        query.filter = all_of(conditions);
+    }
     for entry in &mut query.ranges {
         if let FromKind::Functions { calls, .. } = &mut entry.kind {
             for function in calls {
@@ -318,6 +327,14 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
     open.extend((first..known).map(|range| Open { range: FromIndex(range), optional: None }));
     query.ranges.extend(items);
     Ok(())
+}
+
+/// Whether a condition compares the key of a family with a subquery that can run first.
+fn names_partitions(query: &Query, condition: &Expr) -> bool {
+    let Some((Expr { kind: ExprKind::Column(key), .. }, _, false)) = key_subquery(query, condition) else {
+        return false;
+    };
+    entry(query, key.range).is_ok_and(|entry| matches!(entry.kind, FromKind::Family(_)))
 }
 
 /// Whether no subquery is left in what items ask.
