@@ -61,6 +61,15 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
         assert_eq!(read(&client, query).await, (answer.to_owned(), partitions.to_owned()), "{query}");
     }
     assert_eq!(read(&client, "select max(k) from day where v < 75").await, ("74".into(), "789".into()));
+    for join in ["join day b on a.k = b.k where a.k = 5", "left join day b on a.k = b.k where a.k in (4, 5)"]
+    {
+        assert_eq!(
+            read(&client, &format!("select max(b.v) from day a {join}")).await,
+            ("5".into(), "0".into())
+        );
+    }
+    let outer = "select b.v from (values (15)) a (v) left join day b on b.v = a.v and b.k < 20";
+    assert_eq!(read(&client, outer).await, ("15".into(), "01".into()));
     let join = "explain select count(*) from day a join day b using (k)";
     assert!(!ask(&client, join).await.unwrap().concat().contains("Partitionwise"));
     client.batch_execute("set enable_partitionwise_join = on").await.unwrap();

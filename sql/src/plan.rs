@@ -75,6 +75,7 @@ pub use portable::Portable;
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
+pub(crate) use prune::carried_to;
 pub use select::SelectPlan;
 pub(crate) use select::{plan_select, sequence_calls};
 pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};

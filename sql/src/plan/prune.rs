@@ -2,16 +2,18 @@
 //!
 //! `clause` keeps of a condition what compares something with values, and makes a `Test` of it when these are known. For a
 //! partitioned table, `level` finds the `slots` of its bounds in which the test may hold, with the values on the `scale` of the
-//! key. Tables that inherit are ruled out by their `checks`.
+//! key. Tables that inherit are ruled out by their `checks`. `carried`: what follows from joins.
 //!
 //! What is not understood rules out nothing, and the condition is still asked of every row that is read.
 
+mod carried;
 mod checks;
 mod clause;
 mod level;
 mod scale;
 mod slots;
 
+pub(crate) use carried::carried_to;
 pub(super) use scale::is_same_order;
 
 use crate::catalog::CatalogSnapshot;

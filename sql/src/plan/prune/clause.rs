@@ -102,7 +102,7 @@ pub(super) enum Values {
 }
 
 impl Op {
-    fn of(operator: Oid, function: Oid) -> Option<Op> {
+    pub(super) fn of(operator: Oid, function: Oid) -> Option<Op> {
         Some(match Registry::get().operator(operator).filter(|row| row.function == function)?.name {
             "=" => Op::Eq,
             "<>" => Op::Ne,

@@ -8,11 +8,25 @@ use crate::exec::batch::scan::{Counts, Family, Member};
 use crate::exec::batch::turns::Turns;
 use crate::exec::batch::unary::Work;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
-use crate::plan::{Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, in_member, table_size};
+use crate::plan::{
+    Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, carried_to, conjuncts_of, in_member,
+    table_size,
+};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use datafusion::logical_expr::LogicalPlanBuilder;
 use std::sync::Arc;
+
+/// What the families of one FROM go by, beside the conditions over each alone.
+#[derive(Default)]
+pub(super) struct Families {
+    /// In which they are read, if partition by partition.
+    pub(super) turns: Option<Arc<Turns>>,
+    /// The conjuncts of WHERE and of the inner joins.
+    pub(super) of_all_rows: Vec<Expr>,
+    /// The condition of the join that the next one enters, if its rows count only where that holds.
+    pub(super) on: Option<Expr>,
+}
 
 impl Lowerer {
     /// The members that may have rows for `conditions`, which are over `range` alone, and their size together.
@@ -22,11 +36,14 @@ impl Lowerer {
         range: FromIndex,
         conditions: &[Expr],
         query: &Query,
-        turns: Option<&Arc<Turns>>,
+        around: &Families,
     ) -> Result<(Arc<Family>, TableSize)> {
         let env = &self.env;
         let (catalog, store, eval) = (&*env.catalog, &env.session.node.statistics, env.eval(&self.client));
-        let pruning = Pruning::new(catalog, named.table.oid, range, &conditions.iter().collect::<Vec<_>>())?;
+        let on = around.on.as_ref().map(conjuncts_of).unwrap_or_default();
+        let carried = carried_to(range, &around.of_all_rows.iter().chain(on.clone()).collect::<Vec<_>>());
+        let known: Vec<&Expr> = conditions.iter().chain(on).chain(&carried).collect();
+        let pruning = Pruning::new(catalog, named.table.oid, range, &known)?;
         let (mut members, mut all, mut scanned) = (vec![], TableSize::default(), 0.0);
         for member in pruning.members(&eval)? {
             env.cancel.check()?;
@@ -46,9 +63,9 @@ impl Lowerer {
         all.settle_family(store, catalog, &named.table);
         self.effort.scans(scanned as u64);
         // Parameters that are left stand for the values of a query around this one.
-        let varies = conditions.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_))));
+        let varies = known.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_))));
         let mut family = Family::new(members, varies.then_some(pruning), scanned);
-        if let Some(turns) = turns {
+        if let Some(turns) = &around.turns {
             family = family.in_turns(turns, named.table.oid, catalog)?;
         }
         Ok((Arc::new(family), all))

@@ -2,6 +2,7 @@
 //! asked in their order; the rest goes above the joins, for DataFusion to push down.
 
 use super::expr::{is_volatile, ranges};
+use super::family::Families;
 use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::nullable::without_constants;
@@ -39,8 +40,7 @@ pub(super) struct FromCx {
     sizes: Sizes,
     /// Rows that stand for FROM items.
     pins: Pins,
-    /// In which its tables are read, if partition by partition.
-    turns: Option<Arc<Turns>>,
+    families: Families,
 }
 
 impl Lowerer {
@@ -51,13 +51,16 @@ impl Lowerer {
         pins: Pins,
         turns: Option<Arc<Turns>>,
     ) -> Result<Rel> {
-        let sizes = Sizes::default();
-        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins, turns };
+        let (sizes, families) = (Sizes::default(), Families { turns, ..Families::default() });
+        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins, families };
         if let Some(filter) = query.filter.take() {
             cx.conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
         }
         for item in &mut query.from {
             take_inner_conditions(item, &mut cx.conjuncts);
+        }
+        if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) {
+            cx.families.of_all_rows.clone_from(&cx.conjuncts);
         }
         let from = std::mem::take(&mut query.from);
         let rel = match free_items(&from, query)? {
@@ -161,7 +164,12 @@ impl Lowerer {
         }
         let filterable_right = filterable && !matches!(kind, JoinKind::Left | JoinKind::Full);
         let right = match item {
-            FromItem::Range(range) => self.range(*range, filterable_right, query, cx)?,
+            FromItem::Range(range) => {
+                let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
+                cx.families.on =
+                    on.filter(|_| is_family && !matches!(kind, JoinKind::Right | JoinKind::Full)).cloned();
+                self.range(*range, filterable_right, query, cx)?
+            }
             FromItem::Join { kind, left: l, right: r, on, .. } => {
                 let keeps_left = filterable_right && !matches!(kind, JoinKind::Right | JoinKind::Full);
                 let l = self.join_item(None, l, JoinKind::Cross, None, keeps_left, query, cx)?;
@@ -404,7 +412,7 @@ impl Lowerer {
         let eval = env.eval(&client);
         let (family, size) = match is_family {
             true => self
-                .family(&codec, range, &taken, query, cx.turns.as_ref())
+                .family(&codec, range, &taken, query, &cx.families)
                 .map(|(family, size)| (Some(family), size))?,
             false => {
                 let store = &env.session.node.statistics;
