@@ -62,12 +62,15 @@ pub(super) async fn add(
 fn refuse_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let defaults =
         |function: &FunctionDescriptor| function.args.iter().filter(|a| a.default.is_some()).count();
+    // The name of a function's only column is not a part of its type.
+    let row = |function: &FunctionDescriptor| -> Vec<(String, Oid)> {
+        let columns = function.columns.iter().filter(|_| function.returns.oid == Oid::RECORD);
+        columns.map(|column| (column.name.clone(), column.ty.oid)).collect()
+    };
     let renamed =
         old.args.iter().zip(&new.args).find(|(old, new)| !old.name.is_empty() && old.name != new.name);
     let message = match renamed {
-        _ if (old.returns.oid, old.returns_set, &old.columns)
-            != (new.returns.oid, new.returns_set, &new.columns) =>
-        {
+        _ if (old.returns.oid, old.returns_set, row(old)) != (new.returns.oid, new.returns_set, row(new)) => {
             "cannot change return type of existing function".to_owned()
         }
         Some((old, _)) => format!("cannot change name of input parameter \"{}\"", old.name),

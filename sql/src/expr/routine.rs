@@ -27,6 +27,7 @@ pub use piece::BoundSql;
 pub(crate) use piece::within_piece;
 pub(crate) use raise::{extra_check, shown_place};
 pub use rows::Rows;
+pub(super) use rows::check_fields;
 pub(crate) use rows::shape_of;
 pub(crate) use store::Routine;
 pub(super) use store::Site;

@@ -1,6 +1,8 @@
 //! Functions in FROM and set-returning ones in a select list: their rows over one row of slots.
 
+use super::CallContext;
 use super::builtin::{Builtin, set_returning};
+use super::routine::check_fields;
 use crate::bind::bind_assignment;
 use crate::expr::{Compiled, EvalContext, Slots, compile};
 use crate::ir::{Expr, ExprKind, TableFunction};
@@ -129,18 +131,46 @@ impl SetFunction {
                 return assigned(values, &wanted, eval);
             }
             Some(function) if function.returns_set => {
-                "structure of query does not match function result type"
+                Some("structure of query does not match function result type")
             }
-            Some(_) => "returned record type does not match expected record type",
-            None => "function return row and query-specified return row do not match",
+            Some(_) => Some("returned record type does not match expected record type"),
+            None => None,
         };
+        let wanted: Vec<Oid> = wanted.iter().map(|ty| ty.oid).collect();
+        let mut values = values.peekable();
+        if let Some(Ok(Datum::Record(first))) = values.peek() {
+            let given: Vec<Oid> = first.iter().map(|(ty, _)| *ty).collect();
+            match message {
+                Some(message) => check_fields(&eval.call, given.into_iter(), &wanted, message)?,
+                None => check_defined(&eval.call, &given, &wanted)?,
+            }
+        }
+        // Later rows may be of yet other types.
         Ok(Box::new(values.map(move |value| match value? {
-            Datum::Record(row) if !row.iter().map(|(ty, _)| *ty).eq(wanted.iter().map(|ty| ty.oid)) => {
-                Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
+            Datum::Record(row) if !row.iter().map(|(ty, _)| ty).eq(&wanted) => {
+                Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message.unwrap_or(NOT_AS_DEFINED)))
             }
             value => Ok(value),
         })))
     }
+}
+
+const NOT_AS_DEFINED: &str = "function return row and query-specified return row do not match";
+
+fn check_defined(cx: &CallContext<'_>, given: &[Oid], wanted: &[Oid]) -> Result<()> {
+    let name = |ty: Oid| cx.names().format_type(ty, -1);
+    let detail = match (given.len(), given.iter().zip(wanted).position(|(given, wanted)| given != wanted)) {
+        (count, _) if count != wanted.len() => {
+            let plural = if count == 1 { "" } else { "s" };
+            format!("Returned row contains {count} attribute{plural}, but query expects {}.", wanted.len())
+        }
+        (_, Some(at)) => {
+            let (given, wanted) = (name(given[at]), name(wanted[at]));
+            format!("Returned type {given} at ordinal position {}, but query expects {wanted}.", at + 1)
+        }
+        (_, None) => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, NOT_AS_DEFINED).with_detail(detail))
 }
 
 /// The rows of one query with their values assigned to other types.

@@ -81,6 +81,7 @@ impl Session {
     fn committed(&mut self) {
         self.meter.database.add(DatabaseCount::Commits, 1);
         self.settings.end_transaction(None);
+        self.portals.committed();
         self.end();
     }
 
@@ -93,10 +94,7 @@ impl Session {
             let mut cursor = Cursor::take(&self.info.kept, &name)?;
             let read = Box::pin(self.with_context(async |cx| cursor.read_to_end(cx).await)).await;
             cursor.bring_back(&self.info.kept);
-            if let Err(error) = read {
-                self.portals.remove(&name);
-                return Err(error);
-            }
+            read?;
             // Its functions may have written rows.
             self.check_deferred().await?;
         }

@@ -73,6 +73,8 @@ pub enum PortalState {
     /// A cursor of SQL's DECLARE or of a function: `info::opened` has it.
     Cursor {
         scroll: bool,
+        /// It has outlived the transaction that made it, with all its rows.
+        is_held: bool,
     },
     /// A FETCH or MOVE from a cursor that only moves forward.
     Fetch(Box<Fetch>),
@@ -136,6 +138,10 @@ impl Portal {
             PortalState::Session(_) => self.begins_block().is_some(),
             _ => false,
         }
+    }
+
+    fn is_held(&self) -> bool {
+        matches!(self.state, PortalState::Cursor { is_held: true, .. })
     }
 
     /// The modes of a BEGIN, and whether it is written START TRANSACTION.
@@ -203,7 +209,7 @@ impl Portals {
                 }),
                 columns: Some(cursor.columns),
                 formats: Formats::default(),
-                state: PortalState::Cursor { scroll: false },
+                state: PortalState::Cursor { scroll: false, is_held: false },
                 hold: false,
                 depth,
                 created,
@@ -247,18 +253,27 @@ impl Portals {
         self.show_rest();
     }
 
-    /// The transaction ended: portals go, but for those that hold.
+    /// The transaction has committed: cursors WITH HOLD have their rows.
+    pub(super) fn committed(&mut self) {
+        for portal in self.named.values_mut().filter(|portal| portal.hold) {
+            if let PortalState::Cursor { is_held, .. } = &mut portal.state {
+                *is_held = true;
+            }
+        }
+    }
+
+    /// The transaction ended: portals go, but for those that are held.
     pub fn end_transaction(&mut self) {
         self.unnamed = None;
         if !self.named.is_empty() {
-            self.named.retain(|_, portal| portal.hold);
+            self.named.retain(|_, portal| portal.is_held());
             self.show_rest();
         }
     }
 
     /// A part of the transaction was undone: portals made at `depth` savepoints or deeper go.
     pub fn undo_to(&mut self, depth: usize) {
-        let goes = |portal: &Portal| portal.depth >= depth;
+        let goes = |portal: &Portal| portal.depth >= depth && !portal.is_held();
         if self.unnamed.as_ref().is_some_and(goes) {
             self.unnamed = None;
         }
@@ -285,12 +300,16 @@ impl Portals {
     }
 
     pub fn has_holding(&self) -> bool {
-        self.named.values().any(|portal| portal.hold)
+        self.named.values().any(|portal| portal.hold && !portal.is_held())
     }
 
     /// Portals that must be filled before their transaction commits.
     pub fn holding(&self) -> Vec<Box<str>> {
-        self.named.iter().filter(|(_, portal)| portal.hold).map(|(name, _)| name.clone()).collect()
+        self.named
+            .iter()
+            .filter(|(_, portal)| portal.hold && !portal.is_held())
+            .map(|(name, _)| name.clone())
+            .collect()
     }
 }
 
@@ -308,7 +327,7 @@ fn no_portal(name: &str) -> SqlError {
 /// For `pg_cursors`.
 fn shown(portal: &Portal) -> KeptCursor {
     let (binary, scroll) = match &portal.state {
-        PortalState::Cursor { scroll } => (portal.formats.of(0) == Format::Binary, *scroll),
+        PortalState::Cursor { scroll, .. } => (portal.formats.of(0) == Format::Binary, *scroll),
         _ => (false, false),
     };
     KeptCursor {

@@ -93,8 +93,15 @@ impl Frame {
     fn parameters(&self, env: &Env<'_>, sql: &Sql) -> BoundSql {
         let program = &env.routine.program;
         let count = sql.numbers.iter().max().map_or(0, |most| program.numbered.min(*most));
-        let numbered = (0..count).map(|slot| ("", sql.numbers.contains(&(slot + 1)).then_some(slot)));
-        let named = sql.names.iter().chain(&self.tables).map(|(name, slot)| (name.as_str(), Some(*slot)));
+        // A name and a number are one parameter: GROUP BY has to see that they are the same.
+        let own = |slot: Slot| sql.names.iter().position(|(_, of)| *of == slot).filter(|_| slot < count);
+        let numbered = (0..count).map(|slot| match own(slot) {
+            Some(at) => (sql.names[at].0.as_str(), Some(slot)),
+            None => ("", sql.numbers.contains(&(slot + 1)).then_some(slot)),
+        });
+        let others = sql.names.iter().enumerate().filter(|(at, (_, slot))| own(*slot) != Some(*at));
+        let named =
+            others.map(|(_, name)| name).chain(&self.tables).map(|(name, slot)| (name.as_str(), Some(*slot)));
         let variables: Vec<(&str, Option<Slot>)> = numbered.chain(named).collect();
         let (mut params, mut sources, mut guards) = (vec![], vec![], vec![]);
         for (of, (name, slot)) in (0..).zip(&variables) {

@@ -1,6 +1,7 @@
 //! What becomes of the rows of statements and the values of RETURN: variables, and answers of the declared type.
 
 use super::{Env, Machine, Typed, Value, shown_place};
+use crate::expr::CallContext;
 use crate::parse::plpgsql::program::{Gives, Into, Place, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -193,7 +194,7 @@ impl Env<'_> {
         match (&value.0, &answer.typed.row) {
             _ if answer.gives == Gives::Trigger => return Ok(value.0),
             (Datum::Record(row), Some(shape)) => {
-                self.check_fields(row.iter().map(|(ty, _)| *ty), &types_of(shape), mismatch)?;
+                check_fields(&self.call, row.iter().map(|(ty, _)| *ty), &types_of(shape), mismatch)?;
             }
             (Datum::Record(_), None) if answer.typed.is_record => return Ok(value.0),
             (Datum::Null, _) => {}
@@ -217,7 +218,8 @@ impl Env<'_> {
         if self.routine.program.is_sql && wanted.len() == shape.fields.len() {
             return Ok(());
         }
-        self.check_fields(
+        check_fields(
+            &self.call,
             types_of(shape).into_iter(),
             &wanted,
             "structure of query does not match function result type",
@@ -249,26 +251,27 @@ impl Env<'_> {
         self.check_answers(&shape)?;
         rows.into_iter().next().map_or(Ok(Datum::Null), |row| self.row_as_answer(&shape, row))
     }
+}
 
-    fn check_fields(
-        &self,
-        given: impl ExactSizeIterator<Item = Oid>,
-        wanted: &[Oid],
-        message: &str,
-    ) -> Result<()> {
-        let refused =
-            |detail: String| Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail));
-        if given.len() != wanted.len() {
-            let (given, wanted) = (given.len(), wanted.len());
-            return refused(format!(
-                "Number of returned columns ({given}) does not match expected column count ({wanted})."
-            ));
-        }
-        let differs = given.zip(wanted).enumerate().find(|(_, (given, wanted))| given != *wanted);
-        let Some((at, (given, wanted))) = differs else { return Ok(()) };
-        let [given, wanted] = [given, *wanted].map(|ty| self.call.names().format_type(ty, -1));
-        refused(format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1))
+/// 42804 for rows whose fields are of other types than those wanted.
+pub(in crate::expr) fn check_fields(
+    cx: &CallContext<'_>,
+    given: impl ExactSizeIterator<Item = Oid>,
+    wanted: &[Oid],
+    message: &str,
+) -> Result<()> {
+    let refused =
+        |detail: String| Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail));
+    if given.len() != wanted.len() {
+        let (given, wanted) = (given.len(), wanted.len());
+        return refused(format!(
+            "Number of returned columns ({given}) does not match expected column count ({wanted})."
+        ));
     }
+    let differs = given.zip(wanted).enumerate().find(|(_, (given, wanted))| given != *wanted);
+    let Some((at, (given, wanted))) = differs else { return Ok(()) };
+    let [given, wanted] = [given, *wanted].map(|ty| cx.names().format_type(ty, -1));
+    refused(format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1))
 }
 
 fn types_of(shape: &RowShape) -> Vec<Oid> {

@@ -66,7 +66,7 @@ impl Session {
             columns: prepared.columns.clone(),
             prepared: prepared.clone(),
             formats: Formats(smallvec::smallvec![format]),
-            state: PortalState::Cursor { scroll: cursor.is_scrollable() },
+            state: PortalState::Cursor { scroll: cursor.is_scrollable(), is_held: false },
             hold: *hold,
             depth: self.txn.savepoints.len(),
             created: self.statement_start,

@@ -1,7 +1,7 @@
 //! Cursors: their declarations, OPEN, FETCH, MOVE, and loops over them.
 
 use super::compiler::Compiler;
-use super::pieces::{between, closing, listed, token, whole};
+use super::pieces::{between, closing, listed, token, whole, word};
 use super::program::{Command, Declared, Direction, Op, PieceId, Slot, Source, SqlKind};
 use super::wrong;
 use crate::FetchDirection;
@@ -192,19 +192,17 @@ impl Compiler<'_> {
             ("forward", Direction::Forward),
             ("backward", Direction::Backward),
         ];
-        let is_variable = match self.c.peek() {
-            Some(Token::Word(word)) => self.find(None, &word.value).is_some(),
-            token => matches!(token, Some(Token::Placeholder(_))),
-        };
-        if is_variable || matches!(self.c.word(), Some("from" | "in")) {
+        let is_cursor = word(&self.c, self.c.at + 1) == "into"
+            || token(&self.c, self.c.at + 1) == Some(&Token::SemiColon);
+        if is_cursor || matches!(self.c.word(), Some("from" | "in")) {
             return Ok(Direction::Fixed(Forward(Some(1))));
         }
         if let Some((_, direction)) = FIXED.iter().find(|(words, _)| self.c.take(words)) {
             return Ok(Direction::Fixed(*direction));
         }
-        let counted = COUNTED.iter().find(|(word, _)| self.c.take(&[word])).map(|(_, direction)| *direction);
-        if counted.is_none() && matches!(self.c.peek(), Some(Token::Word(_))) {
-            // A cursor behind a label, or one that nobody knows.
+        let counted = COUNTED.iter().find(|(name, _)| self.c.take(&[name])).map(|(_, direction)| *direction);
+        if counted.is_none() && token(&self.c, self.c.at + 1) == Some(&Token::Period) {
+            // A cursor behind a label.
             return Ok(Direction::Fixed(Forward(Some(1))));
         }
         self.operand(&["from", "in"])?;
