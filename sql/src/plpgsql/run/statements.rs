@@ -80,9 +80,16 @@ impl Ready {
 impl Run {
     /// Plans a statement. Of several that EXECUTE brings all but the last run here.
     pub(super) async fn ready(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let empty =
+            || SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, "cannot open empty query as cursor");
+        self.ready_if_any(source, cx).await?.ok_or_else(empty)
+    }
+
+    /// `None`: the text of EXECUTE is empty.
+    async fn ready_if_any(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
         let Source::Query(piece) = source else { return self.executed(cx).await };
         let ready = self.of_piece(piece, cx)?;
-        if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx) } else { Ok(ready) }
+        if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx).map(Some) } else { Ok(Some(ready)) }
     }
 
     /// Whether a statement has to be planned again, since the families that its snapshot will show have other members.
@@ -121,7 +128,7 @@ impl Run {
     }
 
     /// EXECUTE, whose text and values are the operands. It sees no variables, but the tables of a trigger.
-    async fn executed(&mut self, cx: &mut ExecContext<'_>) -> Result<Ready> {
+    async fn executed(&mut self, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
         let mut operands = std::mem::take(&mut self.body.machine.operands);
         let given = operands.remove(0);
         let Datum::Text(text) = self.body.with(cx, |_, env| env.value_as(given, Oid::TEXT))? else {
@@ -147,11 +154,14 @@ impl Run {
             let mut ready = self.of_text(text, types.clone(), params.clone(), cx)?;
             self.run(&mut ready, None, cx).await?;
         }
-        let ready = self.of_text(last.clone(), types.clone(), params, cx)?;
+        let ready = match self.of_text(last.clone(), types.clone(), params, cx) {
+            Err(_) if parse::parse(&last).is_ok_and(|statements| statements.is_empty()) => return Ok(None),
+            ready => ready?,
+        };
         if self.is_outdated(&ready, cx).await? {
-            self.of_text(last, types, ready.params, cx)
+            self.of_text(last, types, ready.params, cx).map(Some)
         } else {
-            Ok(ready)
+            Ok(Some(ready))
         }
     }
 
@@ -264,7 +274,10 @@ impl Run {
         let using = self.body.machine.operands.iter().skip(1).filter(|_| into.is_some());
         let using: Vec<(String, Value)> =
             (1..).zip(using).map(|(n, value)| (format!("${n}"), value.clone())).collect();
-        let mut ready = self.ready(source, cx).await?;
+        let Some(mut ready) = self.ready_if_any(source, cx).await? else {
+            self.body.machine.row_count = 0;
+            return Ok(());
+        };
         let most = into.map(|into| self.body.with(cx, |_, env| Ok(env.rows_wanted(into)))).transpose()?;
         let first = self.run(&mut ready, most, cx).await?;
         if ready.piece.is_some() && !matches!(ready.planned.plan.kind, PlanKind::Ddl(_)) {

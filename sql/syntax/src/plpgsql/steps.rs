@@ -8,6 +8,7 @@ use super::program::{
     Command, Diagnostic, Failure, Into, Op, Part, Place, Raise, SELECT, Source, SqlKind, Target,
 };
 use super::wrong;
+use crate::lexer::offset_of;
 use crate::too_deep;
 use crate::words::Ending;
 use sql_types::{Result, SqlError, SqlState};
@@ -327,8 +328,11 @@ impl Compiler<'_> {
                 self.c.at = at + 1;
                 let mut into = self.receivers()?;
                 into.single |= modifies;
-                let (head, tail) = (between(&self.c, start, at), between(&self.c, self.c.at, end));
-                (format!("{head} {tail}").trim_end().to_owned(), Some(into))
+                // Blanks in its place keep the positions of errors.
+                let place = |at: usize| offset_of(self.c.tokens[at].span).unwrap_or_default();
+                let (head, blanks) = (&self.c.text[place(start)..place(at)], place(self.c.at) - place(at));
+                let text = format!("{head}{}{}", " ".repeat(blanks), between(&self.c, self.c.at, end));
+                (text.trim_end().to_owned(), Some(into))
             }
         };
         self.c.at = end;
