@@ -138,8 +138,16 @@ impl TxnHandle {
         }
     }
 
+    /// Goes on with the snapshot of a statement, though a lock has opened the store's transaction since.
+    pub(crate) fn keep_snapshot(&mut self, outer: OuterStatement) {
+        if !self.has_statement() {
+            self.start_statement();
+            self.view = outer.view;
+        }
+    }
+
     /// Whether there is a running statement whose snapshot others can share.
-    pub(crate) fn has_statement(&self) -> bool {
+    fn has_statement(&self) -> bool {
         self.open.as_ref().is_none_or(|txn| txn.running_statement().is_some())
     }
 

@@ -93,7 +93,10 @@ impl Request {
                 let _ = answer.send(taken);
             }
             Request::Tables { plan, answer } => {
-                let _ = answer.send(lock_tables(cx, &plan).await);
+                let outer = cx.txn.outer_statement();
+                let locked = lock_tables(cx, &plan).await;
+                cx.txn.keep_snapshot(outer);
+                let _ = answer.send(locked);
             }
             Request::Call { function, types, args, answer } => {
                 let answers = cx.runner.call_function(function, &types, args, cx).await;

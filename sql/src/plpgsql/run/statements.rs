@@ -205,9 +205,11 @@ impl Run {
             let message = format!("{} is not allowed in a non-volatile function", ready.command());
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
+        let outer = (!is_volatile).then(|| cx.txn.outer_statement());
         lock::lock_tables(cx, plan).await?;
-        if is_volatile || !cx.txn.has_statement() {
-            cx.txn.start_statement();
+        match outer {
+            Some(outer) => cx.txn.keep_snapshot(outer),
+            None => cx.txn.start_statement(),
         }
         Ok(())
     }
