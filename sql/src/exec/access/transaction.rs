@@ -173,6 +173,9 @@ impl TxnHandle {
         if let (Some(txn), Some(running)) = (&mut self.open, outer.running) {
             txn.resume_statement(running);
             self.view = outer.view;
+        } else if outer.view.is_some() {
+            // It has read without the store's transaction.
+            self.view = outer.view;
         }
     }
 
