@@ -51,7 +51,7 @@ pub(crate) fn prepare_with(
     mut types: ParamTypes,
 ) -> Result<Arc<Plan>> {
     if let Body::Explain(explain) = &statement.body {
-        return prepare_explain(cx, explain, types.types());
+        return prepare_explain(cx, explain, types);
     }
     let (mut locks, mut effort, mut portable) = (Locks::default(), Effort::default(), None);
     let (kind, columns) = match &statement.body {
@@ -114,7 +114,7 @@ fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Ve
     }
 }
 
-fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Result<Arc<Plan>> {
+fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -> Result<Arc<Plan>> {
     let begun = Instant::now();
     if matches!(explain.statement.body, Body::Session(_) | Body::Copy(_)) {
         return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
@@ -124,13 +124,12 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, params: &[Oid]) -> Resul
             if matches!(create.query.body, Body::Session(_)) {
                 return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
             }
-            (&*create.query, Some(prepare(cx, &explain.statement, params)?))
+            (&*create.query, Some(prepare_with(cx, &explain.statement, types.clone())?))
         }
         _ => (&explain.statement, None),
     };
-    let plan = prepare(cx, statement, params)?;
+    let plan = prepare_with(cx, statement, types.clone())?;
     let effort = if creation.is_some() { Effort::Any } else { plan.effort };
-    let mut types = ParamTypes::declared(params);
     let query = match (&plan.kind, &statement.body) {
         (
             PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
