@@ -126,9 +126,17 @@ fn refuse_tables(create: &CreateTrigger) -> Result<()> {
     Ok(())
 }
 
-/// Whether a column, or the whole row, has a value that is computed only after the triggers BEFORE.
-fn reads_generated(table: &TableDescriptor, number: i16) -> bool {
-    table.live_columns().any(|column| column.generated.is_some() && (number == 0 || column.number == number))
+/// The detail for a column, or the whole row, with a value that is computed only after the triggers BEFORE.
+fn generated_in(table: &TableDescriptor, number: i16) -> Option<String> {
+    let mut generated = table.live_columns().filter(|column| column.generated.is_some());
+    match number {
+        0 => generated
+            .next()
+            .map(|_| "A whole-row reference is used and the table contains generated columns.".to_owned()),
+        _ => generated
+            .find(|it| it.number == number)
+            .map(|it| format!("Column \"{}\" is a generated column.", it.name)),
+    }
 }
 
 /// Whether a WHEN can be answered for every change that the trigger runs at.
@@ -145,6 +153,7 @@ fn check_condition(
             let ExprKind::Column(column) = &e.kind else { return };
             let event = |event| trigger.events.contains(&event);
             let mut code = SqlState::INVALID_OBJECT_DEFINITION;
+            let mut detail = None;
             let message = match column.range {
                 _ if !trigger.each_row => "statement trigger's WHEN condition cannot reference column values",
                 FromIndex(0) if event(TriggerEvent::Insert) => {
@@ -157,14 +166,15 @@ fn check_condition(
                     code = SqlState::FEATURE_NOT_SUPPORTED;
                     "BEFORE trigger's WHEN condition cannot reference NEW system columns"
                 }
-                FromIndex(1)
-                    if trigger.timing == TriggerTiming::Before && reads_generated(table, column.column) =>
-                {
+                FromIndex(1) if trigger.timing == TriggerTiming::Before => {
+                    let Some(generated) = generated_in(table, column.column) else { return };
+                    detail = Some(generated);
                     "BEFORE trigger's WHEN condition cannot reference NEW generated columns"
                 }
                 _ => return,
             };
             let error = SqlError::new(code, message);
+            let error = detail.into_iter().fold(error, SqlError::with_detail);
             fault.get_or_insert(e.at.into_iter().fold(error, SqlError::at));
         });
     }

@@ -92,7 +92,7 @@ async fn fill(
         true => Missing::Same(None),
         false => missing(cx, &added, !sequences.is_empty())?,
     };
-    if !matches!(missing, Missing::Same(None)) {
+    if added.default.is_some() || !matches!(missing, Missing::Same(None)) {
         composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
     }
     set_layout(&mut table);
