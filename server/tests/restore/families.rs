@@ -62,6 +62,8 @@ async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
     assert_eq!(notices, ["foreign key \"pot_maker_fkey\" comes back as NOT VALID"]);
     db.refuses("alter table urn validate constraint pot_maker_fkey", "23503").await;
     db.refuses("insert into urn (n, maker) values (5, 2)", "23503").await;
+    db.run("delete from urn where maker = 2; alter table urn validate constraint pot_maker_fkey").await;
+    assert_eq!(db.rows("select count(*) from pg_constraint where not convalidated").await, "0");
 
     db.run(&format!("restore table saw as old_saw from {shelf}")).await;
     db.run("alter table old_saw drop constraint tool_name_check").await;

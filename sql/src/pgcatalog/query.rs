@@ -507,7 +507,7 @@ impl<'a> Printer<'a> {
         if !nested {
             self.line("", 0);
         }
-        self.side(&set_op.right, columns, nested);
+        self.side(&set_op.right, columns.filter(|names| !names.is_empty()), nested);
     }
 
     fn side(&mut self, side: &'a Query, columns: Option<&[String]>, nested: bool) {

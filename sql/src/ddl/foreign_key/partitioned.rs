@@ -112,6 +112,30 @@ pub(in crate::ddl) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -
     Ok(())
 }
 
+/// VALIDATE CONSTRAINT in the partitions of a table. Only RESTORE and older builds leave its keys NOT VALID.
+pub(in crate::ddl) async fn validate_copies(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    key: &ForeignKey,
+) -> Result<()> {
+    let copies = cx.txn.catalog().snapshot().key_with_copies((table, key)).into_iter().skip(1);
+    let copies: Made =
+        copies.filter(|(_, copy)| copy.not_valid).map(|(it, copy)| (it.oid, copy.clone())).collect();
+    for (partition, copy) in &copies {
+        validate(cx, *partition, copy.clone(), Hold::Kept).await?;
+    }
+    for (partition, copy) in copies {
+        let mut partition = current(cx, partition)?;
+        partition
+            .foreign_keys
+            .iter_mut()
+            .filter(|own| own.oid == copy.oid)
+            .for_each(|own| own.not_valid = false);
+        change::replace(cx, Descriptor::Table(partition)).await?;
+    }
+    Ok(())
+}
+
 /// As a stack, the oldest uppermost.
 fn partitions_of(cx: &ExecContext<'_>, table: Oid) -> Vec<Oid> {
     let partitions = cx.txn.catalog().snapshot().children(table).filter(|child| child.partition.is_some());
