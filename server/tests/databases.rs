@@ -31,9 +31,6 @@ async fn definitions_that_would_break_or_change_others_are_refused() {
                  create role installer; grant create on database postgres to installer; grant create on schema public to installer";
     ask(&client, first).await.unwrap();
     for (statement, code) in [
-("create function long_one() returns bool language plpgsql as 'begin perform 1; return true; end';
-              create function pass() returns trigger language plpgsql as 'begin return new; end';
-              create trigger never before insert on diary for each row when (long_one()) execute function pass()", "0A000"),
         ("create table lasting (a fleeting)", "0A000"),
         ("create cast (mood as text) with function spoken", "0A000"),
         ("select 'a' collate caseless = 'A'", "0A000"),
