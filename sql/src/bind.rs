@@ -546,6 +546,8 @@ struct Binder<'a> {
     names: Naming<'a>,
     /// The tree is for its text alone: calls have the arguments that were written.
     as_written: bool,
+    /// The tree is that of a definition and does not run: no policy is a part of it.
+    is_unread: bool,
     /// Whose row security counts: that of the session's role, or of a view's owner.
     role: Oid,
     /// The tables whose policies are being bound, and the views whose queries are.
@@ -572,6 +574,7 @@ impl<'a> Binder<'a> {
             working_in: None,
             names: Naming::Current,
             as_written: false,
+            is_unread: false,
             role: session.role,
             guarded: Vec::new(),
             bodies: inline::Bodies::default(),

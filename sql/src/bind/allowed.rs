@@ -16,7 +16,7 @@ impl Binder<'_> {
     /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
     pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
         let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
-        if self.as_written || !is_subject(self.catalog, self.role, table) {
+        if self.as_written || self.is_unread || !is_subject(self.catalog, self.role, table) {
             return Ok(None);
         }
         refuse_silence(self.catalog, self.session, self.role, table)?;

@@ -21,14 +21,14 @@ use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// Binds a condition of a policy, over its table as range 0.
+/// Binds a condition of a policy, over its table as range 0, to be checked or shown.
 pub(crate) fn bind_policy(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
     table: &TableDescriptor,
     policy: PolicyCondition<'_>,
 ) -> Result<Expr> {
-    condition(catalog, session, session.role, &[], table, policy)
+    condition(catalog, session, None, &[], table, policy)
 }
 
 /// What the names in the condition of a new policy mean: relations, and the user's functions by their places.
@@ -39,19 +39,18 @@ pub(crate) fn names_in_policy(
 ) -> Result<StoredQuery> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = Naming::Noted(RefCell::default());
-    // Nothing is read now, so the policies of other tables are no part of it.
-    binder.role = Oid::BOOTSTRAP_ROLE;
+    binder.is_unread = true;
     over_row(binder, table, text).and_then(|(binder, _)| match binder.names {
         Naming::Noted(noted) => Ok(noted.into_inner()),
         _ => Err(SqlError::internal("names not noted")),
     })
 }
 
-/// `guarded`: the tables whose policies are being bound around this one.
+/// `role`: who reads, if anybody does. `guarded`: the tables whose policies are being bound around this one.
 fn condition(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
-    role: Oid,
+    role: Option<Oid>,
     guarded: &[Oid],
     table: &TableDescriptor,
     PolicyCondition { text, relations }: PolicyCondition<'_>,
@@ -64,7 +63,8 @@ fn condition(
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &path, session, &mut params, text);
     binder.names = Naming::Kept(relations);
-    binder.role = role;
+    binder.role = role.unwrap_or(session.role);
+    binder.is_unread = role.is_none();
     binder.guarded = guarded.to_vec();
     over_row(binder, table, text).map(|(_, condition)| condition)
 }
@@ -102,7 +102,8 @@ impl Binder<'_> {
         pick: Pick,
     ) -> Result<Vec<(Option<String>, Expr)>> {
         let (permissive, restrictive) = self.policies(table, command);
-        let bound = |policy| condition(self.catalog, self.session, self.role, &self.guarded, table, policy);
+        let bound =
+            |policy| condition(self.catalog, self.session, Some(self.role), &self.guarded, table, policy);
         let any = permissive.into_iter().filter_map(pick).map(bound).collect::<Result<Vec<_>>>()?;
         if any.is_empty() {
             return Ok(vec![(None, truth(false))]);

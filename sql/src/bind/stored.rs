@@ -35,23 +35,26 @@ pub(super) enum Naming<'a> {
 
 /// Binds the query of a view that is being made; the second part is what the view keeps of it.
 pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
-    let role = cx.session.role;
-    bind_noted(cx, statement, role)
+    bind_noted(cx, statement, false)
 }
 
 /// The same for a query that does not run now: no policy is a part of it.
 pub(crate) fn bind_unread(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
-    bind_noted(cx, statement, Oid::BOOTSTRAP_ROLE)
+    bind_noted(cx, statement, true)
 }
 
-fn bind_noted(cx: &mut BindContext<'_>, statement: &Statement, role: Oid) -> Result<(Query, StoredQuery)> {
+fn bind_noted(
+    cx: &mut BindContext<'_>,
+    statement: &Statement,
+    is_unread: bool,
+) -> Result<(Query, StoredQuery)> {
     let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
     parse::with_deep_stack(statement.nesting, || {
         let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
         binder.names = Naming::Noted(RefCell::default());
-        binder.role = role;
+        binder.is_unread = is_unread;
         let Bound::Query(query) = binder.statement(tree)? else {
             return Err(SqlError::not_built("a view of this statement"));
         };
@@ -98,6 +101,7 @@ impl<'a> Binder<'a> {
         inner.names = Naming::Stored(stored);
         inner.role = self.role;
         inner.as_written = self.as_written;
+        inner.is_unread = self.is_unread;
         inner.guarded.clone_from(&self.guarded);
         match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
             Bound::Query(query) => Ok(query),

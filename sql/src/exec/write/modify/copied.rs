@@ -38,7 +38,8 @@ impl CopiedRows {
         let mut change = self.change(plan, modify, *eval, cx).await?;
         let done = change.insert_values(values, None).await;
         self.put_down(change);
-        done.map(|()| self.affected > before)
+        // COPY counts every row that it has handed to the triggers of a view.
+        done.map(|()| self.affected > before || modify.is_instead())
     }
 
     /// After the last row.
