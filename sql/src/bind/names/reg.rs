@@ -112,8 +112,10 @@ pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
         // `types::scalar` has those of PostgreSQL's own.
         Oid::REGOPER => registry.operator(value).filter(|row| row.namespace == Oid::NONE).map(operator),
         Oid::REGPROC => {
-            let brought = registry.proc(value).filter(|row| row.namespace == Oid::NONE);
-            brought.map(|row| names.function_shown(row))
+            // It does not quote them, which those with capitals need.
+            let row = registry.proc(value);
+            row.filter(|row| row.namespace == Oid::NONE || row.name.contains(char::is_uppercase))
+                .map(|row| names.function_shown(row))
         }
         Oid::REGPROCEDURE => registry.proc(value).map(|row| {
             let args: Vec<_> = row.args.iter().map(|arg| shown(*arg)).collect();

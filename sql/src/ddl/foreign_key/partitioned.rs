@@ -42,9 +42,7 @@ pub(in crate::ddl) async fn adopt(
         change::replace(cx, Descriptor::Table(referenced.clone())).await?;
         let made = give_all(cx, vec![(parent, key, child)]).await?;
         if has_rows && !made.is_empty() {
-            for member in members(cx, &referenced) {
-                change::exclude_writers(cx, &member).await?;
-            }
+            write_again(cx, &referenced).await?;
             validate_all(cx, made).await?;
         }
     }
@@ -87,7 +85,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
 }
 
 /// A table, and its partitions at all levels.
-pub(super) fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
+fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
     match table.partitioned {
         Some(_) => cx.txn.catalog().snapshot().family(table.oid).into_iter().cloned().collect(),
         None => vec![table.clone()],
