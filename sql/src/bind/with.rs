@@ -191,6 +191,12 @@ impl Binder<'_> {
         let types: Vec<TypeRef> = own.iter().map(|column| column.1).collect();
         self.fit_recursive_types(name_of(member), &types, &first, &mut second)?;
         if extends && first.targets.len() == second.targets.len() {
+            // The fields of the added rows are called as the query's columns are.
+            for side in [&mut first, &mut second] {
+                for (target, (name, _)) in side.targets.iter_mut().zip(&own) {
+                    target.name.clone_from(name);
+                }
+            }
             (first, second) = self.traversed(name_of(member), &traversal, first, second)?;
         }
         self.join_sides(SetOpKind::Union, union.all, first, second)?;
