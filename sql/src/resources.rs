@@ -17,5 +17,6 @@ mod spool;
 pub use aside::Aside;
 pub use engine::Engine;
 pub use engine::STACK;
+pub(crate) use engine::stack_address;
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};
 pub(crate) use spool::Spool;

@@ -99,10 +99,12 @@ impl Thread {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
-        std::thread::Builder::new().name("network".into()).spawn(move || {
-            // It is never sent, only dropped.
-            let _ = runtime.block_on(stopped);
-        })?;
+        std::thread::Builder::new().name("network".into()).stack_size(sql::resources::STACK).spawn(
+            move || {
+                // It is never sent, only dropped.
+                let _ = runtime.block_on(stopped);
+            },
+        )?;
         let seat = Seat { runtime: handle, connections: Arc::default(), trunks: Arc::default() };
         Ok(Thread { seat, _stop: stop })
     }

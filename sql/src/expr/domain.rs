@@ -4,9 +4,39 @@ use super::{Compiled, EvalContext, compile};
 use crate::bind::{Kept, bind_stored_condition};
 use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
+use crate::resources::stack_address;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
+use std::cell::Cell;
 use std::sync::Arc;
+
+/// Bytes of stack that checks inside of each other may take: a function in one may make a value of the same domain.
+const MOST_STACK: usize = 2 << 20;
+
+thread_local! {
+    /// The address of the stack at the outermost check that this thread is in.
+    static OUTERMOST: Cell<Option<usize>> = const { Cell::new(None) };
+}
+
+/// Lives as long as a check runs; has what `OUTERMOST` was before.
+struct Inside(Option<usize>);
+
+impl Inside {
+    fn enter() -> Result<Inside> {
+        let (here, outermost) = (stack_address(), OUTERMOST.get());
+        if outermost.is_some_and(|outermost| outermost.abs_diff(here) > MOST_STACK) {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        }
+        OUTERMOST.set(outermost.or(Some(here)));
+        Ok(Inside(outermost))
+    }
+}
+
+impl Drop for Inside {
+    fn drop(&mut self) {
+        OUTERMOST.set(self.0);
+    }
+}
 
 /// A CHECK of a domain, over the value alone.
 #[derive(Debug)]
@@ -15,6 +45,7 @@ pub struct DomainCheck(Compiled);
 impl DomainCheck {
     /// Whether a value passes: the condition is true or null.
     pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
+        let _inside = Inside::enter()?;
         let verdict = self.0.eval(eval, std::slice::from_ref(value))?;
         Ok(!matches!(verdict, Datum::Bool(false)))
     }

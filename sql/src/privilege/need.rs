@@ -233,6 +233,9 @@ impl<'q> Needs<'q> {
         self.exprs(query.order_by.iter().map(|key| &key.expr));
         self.exprs(query.group_by.iter().chain(&query.filter).chain(&query.having));
         self.exprs(query.limit.iter().chain(&query.offset));
+        self.exprs(
+            query.samples.iter().flat_map(|sample| std::iter::once(&sample.percent).chain(&sample.seed)),
+        );
     }
 
     fn from_item(&mut self, item: &'q FromItem) {

@@ -10,6 +10,7 @@ use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::parse::plpgsql::program::{Command, Op, PieceId, Source};
+use crate::resources::stack_address;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -38,12 +39,6 @@ pub struct Calls<'a> {
     turns: AtomicU32,
     is_given_up: AtomicBool,
     notices: Mutex<Vec<Notice>>,
-}
-
-#[inline(never)]
-fn stack_address() -> usize {
-    let here = 0_u8;
-    std::ptr::from_ref(std::hint::black_box(&here)).addr()
 }
 
 impl<'a> Calls<'a> {

@@ -30,11 +30,21 @@ impl Run {
         (direction, most): (FetchDirection, usize),
         cx: &mut ExecContext<'_>,
     ) -> Result<FirstRows> {
-        let (session, mut first) = (self.body.session.clone(), FirstRows { most, ..FirstRows::default() });
-        let fetched = cursor.fetch(&mut cx.with_info(&session), direction, &mut first).await;
+        let mut first = FirstRows { most, ..FirstRows::default() };
+        self.fetch_into(cursor, direction, &mut first, cx).await.map(|()| first)
+    }
+
+    async fn fetch_into(
+        &mut self,
+        cursor: &mut Cursor,
+        direction: FetchDirection,
+        first: &mut FirstRows,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let session = self.body.session.clone();
+        let fetched = cursor.fetch(&mut cx.with_info(&session), direction, first).await;
         fetched.map_err(SqlError::past_replanning)?;
-        self.body.follow(cx)?;
-        Ok(first)
+        self.body.follow(cx)
     }
 
     async fn next_rows(
@@ -144,12 +154,17 @@ impl Run {
         self.body.with(cx, |_, env| env.check_answers(&shape))?;
         let (mut cursor, mut count, node) = (self.unnamed(ready, shape.clone(), cx).await?, 0, cx.node);
         loop {
-            let rows = self.next_rows(&mut cursor, ANSWERS_AT_ONCE, cx).await?;
+            let mut first = FirstRows { most: ANSWERS_AT_ONCE, ..FirstRows::default() };
+            let forward = FetchDirection::Forward(Some(ANSWERS_AT_ONCE as i64));
+            // The rows before an error stay answers, if a handler catches it.
+            let fetched = self.fetch_into(&mut cursor, forward, &mut first, cx).await;
+            let rows = first.rows;
             let (read, answers) = (rows.len(), &mut self.answers);
             self.body.with(cx, |_, env| {
                 rows.into_iter()
                     .try_for_each(|row| answers.push(&node.engine, env.row_as_answer(&shape, row)?))
             })?;
+            fetched?;
             count += read as u64;
             if read < ANSWERS_AT_ONCE {
                 return Ok(count);
