@@ -2,12 +2,14 @@
 //! or the statement is done.
 //!
 //! - `function`, `procedure`: calls of the user's functions, and CALL. `definition`: statements without a plan.
+//! - `utility`: those of the session that functions can run too.
 //! - `runner`: the same for statements inside of statements.
 
 mod definition;
 mod function;
 mod procedure;
 mod runner;
+pub(crate) mod utility;
 
 pub use runner::context;
 
@@ -172,7 +174,7 @@ impl Execution {
         let progress = progress.and_then(|progress| stored.map(|()| progress));
         let progress = match is_first && self.state.is_untouched() {
             true => progress,
-            false => progress.map_err(SqlError::past_replanning),
+            false => progress.map_err(|error| cx.txn.again.passed_on(error)),
         };
         if !matches!(progress, Ok(Progress::Paused | Progress::Suspended)) {
             self.state = State::Finished;

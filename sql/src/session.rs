@@ -14,11 +14,10 @@
 //!   `shipping`: the same on a follower.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
-//! - `utility`: statements that the session answers itself, with `constraints`, `databases` and `past` (older snapshots).
+//! - `utility`: statements that the session answers itself, with `databases` and `past` (older snapshots).
 
 mod alone;
 mod call;
-mod constraints;
 mod copy;
 pub mod databases;
 mod deferred;

@@ -256,22 +256,36 @@ pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Res
     for table in going {
         take_leave(cx, table, &tables).await?;
     }
+    // A partitioned table before its partitions, as their users lock them.
+    let catalog = cx.txn.catalog().shared().clone();
+    for dependent in all.iter().rev() {
+        let table = holder(&catalog, &dependent.object).and_then(|table| catalog.table(table));
+        if let Some(table) = table.filter(|table| table.partitioned.is_some() && !tables.contains(&table.oid))
+        {
+            change::exclude_users(cx, table).await?;
+        }
+    }
     for dependent in all {
-        let owner = match dependent.object {
-            Object::Whole(oid) => cx.txn.catalog().snapshot().index(oid).map(|index| index.table),
-            Object::Column(table, _)
-            | Object::Default(table, _)
-            | Object::Constraint(table, _)
-            | Object::Trigger(table, _)
-            | Object::Policy(table, _) => Some(table),
-            Object::Cast(_) => None,
-        };
+        let owner = holder(cx.txn.catalog().snapshot(), &dependent.object);
         if owner.is_some_and(|owner| tables.contains(&owner)) {
             continue;
         }
         one(dependent.object, cx).await?;
     }
     Ok(())
+}
+
+/// The table that an object is a part of.
+fn holder(catalog: &CatalogSnapshot, object: &Object) -> Option<Oid> {
+    match *object {
+        Object::Whole(oid) => catalog.index(oid).map(|index| index.table),
+        Object::Column(table, _)
+        | Object::Default(table, _)
+        | Object::Constraint(table, _)
+        | Object::Trigger(table, _)
+        | Object::Policy(table, _) => Some(table),
+        Object::Cast(_) => None,
+    }
 }
 
 /// Has a table alone that is about to go, and tells the parents that stay. They are locked first, as their users do it.

@@ -13,6 +13,9 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
         let body = plpgsql::Body::of_block(text, cx)?;
         return plpgsql::call(body, cx).await.map(|_| "DO".into());
     }
+    if let Body::Session(statement) = &statement.body {
+        return Box::pin(super::utility::run(statement, cx)).await.map(str::to_owned);
+    }
     let entry = Entry::begin(statement, cx.info);
     let ran = define(statement, cx).await;
     if let Some(entry) = entry {

@@ -65,14 +65,37 @@ impl Planned {
     }
 }
 
-/// SET as the function that does the same: only the session itself changes its settings.
+/// SET, RESET and NOTIFY as the functions that do the same: only the session itself changes its settings, and tells others.
 fn as_call(statement: &Statement) -> Result<Option<Statement>> {
     let Body::Session(session) = &statement.body else { return Ok(None) };
-    let SessionStatement::Set { scope, name, values: Some(values) } = &**session else { return Ok(None) };
-    let value = joined(name, values)?;
-    let (name, value, local) = (quote_literal(name), quote_literal(&value), *scope == SetScope::Local);
-    let call = format!("SELECT pg_catalog.set_config({name}, {value}, {local})");
-    Ok(parse::parse(&call)?.pop())
+    let call = match &**session {
+        SessionStatement::Set { scope, name, values: Some(values) } => {
+            let (value, local) = (quote_literal(&joined(name, values)?), *scope == SetScope::Local);
+            format!("set_config({}, {value}, {local})", quote_literal(name))
+        }
+        SessionStatement::Reset { name: Some(name) } => {
+            format!("set_config({}, NULL, false)", quote_literal(name))
+        }
+        SessionStatement::Notify { channel, payload } => {
+            format!("pg_notify({}, {})", quote_literal(channel), quote_literal(payload))
+        }
+        _ => return Ok(None),
+    };
+    Ok(parse::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
+}
+
+/// Whether only the session itself can run a statement.
+fn needs_session(statement: &Statement) -> bool {
+    match &statement.body {
+        Body::Session(session) => !matches!(
+            **session,
+            SessionStatement::Vacuum { .. }
+                | SessionStatement::LockTable(_)
+                | SessionStatement::SetConstraints { .. }
+        ),
+        Body::Copy(_) => true,
+        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_) => false,
+    }
 }
 
 /// The plan of a statement, kept or new.
@@ -114,10 +137,7 @@ pub(super) fn planned(
         let message = format!("{what} cannot be executed from a function");
         return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
     }
-    if !matches!(
-        statement.body,
-        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_)
-    ) {
+    if needs_session(&statement) {
         return Err(SqlError::not_built("this statement in PL/pgSQL"));
     }
     let cx = PlanContext { catalog: catalog.clone(), info: info.clone() };

@@ -74,11 +74,11 @@ pub(crate) fn prepare_with(
                 }
             }
         }
-        Body::Ddl(_) | Body::Definition(_) | Body::Access(_) => {
+        Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Session(_) => {
             (PlanKind::Ddl(Box::new(statement.clone())), None)
         }
-        Body::Explain(_) | Body::Copy(_) | Body::Session(_) => {
-            return Err(SqlError::internal("session statements and COPY are not planned"));
+        Body::Explain(_) | Body::Copy(_) => {
+            return Err(SqlError::internal("COPY is not planned here"));
         }
     };
     let (params, catalog) = (types.types().to_vec(), cx.catalog.clone());

@@ -8,6 +8,7 @@ mod cursors;
 mod statements;
 
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::exec::access::newest::Again;
 use crate::exec::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
 use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
@@ -118,6 +119,7 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
         cx.txn.callers.clear();
     }
     cx.depth += 1;
+    cx.txn.again = Again::Impossible;
     let (outer, may_end, callers) = (cx.txn.outer_statement(), cx.txn.may_end, cx.txn.callers.len());
     let mut run = Run { body, held: vec![], answers: Spool::default(), may_end, callers };
     let value = run.run_to_end(cx).await;

@@ -354,7 +354,10 @@ impl Session {
                 return Ok(Step::from(done));
             }
             let mut execution = dispatch::start(plan, params);
-            let error = match self.execute(&mut execution, max_rows, sink).await {
+            self.allow_again();
+            let outcome = self.execute(&mut execution, max_rows, sink).await;
+            let has_waited = self.asks_again();
+            let error = match outcome {
                 Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
                 Ok(progress) => {
                     portal.state = PortalState::Running(Box::new(execution));
@@ -363,10 +366,11 @@ impl Session {
                 Err(error) => error,
             };
             let planned_at = plan.catalog.version;
-            replans += 1;
+            // Each wait leaves it with one more lock.
+            replans += usize::from(!has_waited);
             if !error.needs_new_plan()
                 || replans > MOST_REPLANS
-                || !self.node.catalog.await_newer(planned_at).await
+                || !(has_waited || self.node.catalog.await_newer(planned_at).await)
             {
                 return Err(error);
             }

@@ -1,7 +1,7 @@
 //! Names, values and plans as a session reads them, and what the catalog says of a client that logs in.
 
 use crate::bind::{self, BindContext, ParamTypes};
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::CatalogSnapshot;
 use crate::dispatch::Execution;
 use crate::exec::access::{ExecContext, Progress, RowSink, TxnHandle};
 use crate::expr::{CallContext, EvalContext, compile};
@@ -76,17 +76,6 @@ pub fn constant(catalog: &CatalogSnapshot, info: &Arc<SessionInfo>, text: &str) 
 /// The catalog as a transaction sees it.
 pub fn snapshot(handle: &TxnHandle) -> &Arc<CatalogSnapshot> {
     handle.catalog().shared()
-}
-
-/// The relation that a name means.
-pub fn relation(
-    catalog: &CatalogSnapshot,
-    info: &Arc<SessionInfo>,
-    name: &[String],
-) -> Result<Arc<Descriptor>> {
-    let mut params = ParamTypes::default();
-    let search_path = &info.search_path;
-    bind::relation_named(&mut BindContext { catalog, search_path, session: info, params: &mut params }, name)
 }
 
 /// A parameter's text form.

@@ -1,10 +1,9 @@
 //! The statements that a session answers itself.
 //!
 //! `utility` sends each one to its family: `block` (transactions), `setting`, `prepared` (PREPARE and
-//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `analyze`, `backup`, `system` (ALTER SYSTEM); the few
+//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `backup`, `system` (ALTER SYSTEM); the few
 //! that stand alone are here.
 
-mod analyze;
 mod backup;
 mod block;
 mod fetch;
@@ -17,8 +16,8 @@ mod two_phase;
 use super::deferred::Deferred;
 use super::lifecycle::Session;
 use super::portals::PortalState;
-use super::run;
 use super::statements::Prepared;
+use crate::dispatch::utility;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
 use crate::parse::backup::BackupStatement;
@@ -120,7 +119,10 @@ impl Session {
             SessionStatement::Unlisten(channel) => self.unlisten(channel.as_deref()),
             SessionStatement::Notify { channel, payload } => self.notify(channel, payload),
             SessionStatement::LockTable(lock) => {
-                Box::pin(self.lock_tables(lock)).await?;
+                self.txn.require_block("LOCK TABLE")?;
+                let sees_newest = self.sees_newest();
+                Box::pin(self.with_context(async |cx| utility::lock_tables(lock, sees_newest, cx).await))
+                    .await?;
                 done("LOCK TABLE")
             }
             SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
@@ -130,6 +132,28 @@ impl Session {
                 Box::pin(self.vacuum(*vacuum, *analyze, tables)).await
             }
         }
+    }
+
+    async fn set_constraints(&mut self, names: Option<&[Vec<String>]>, deferred: bool) -> Result<Outcome> {
+        if !self.txn.in_block() {
+            self.warn(
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                "SET CONSTRAINTS can only be used in transaction blocks",
+            );
+        }
+        self.with_context(async |cx| utility::set_constraints(names, deferred, cx).await).await?;
+        done("SET CONSTRAINTS")
+    }
+
+    async fn vacuum(&mut self, vacuum: bool, analyze: bool, tables: &[Vec<String>]) -> Result<Outcome> {
+        if vacuum {
+            self.txn.prevent_block("VACUUM")?;
+        }
+        if self.sees_newest() {
+            self.refresh_catalog()?;
+        }
+        self.with_context(async |cx| utility::vacuum(vacuum, analyze, tables, cx).await).await?;
+        done(if vacuum { "VACUUM" } else { "ANALYZE" })
     }
 
     pub(super) fn warn(&mut self, code: SqlState, message: impl Into<String>) {
@@ -143,7 +167,7 @@ impl Session {
             Right::Superuser(_) if info.superuser => return Ok(()),
             Right::Superuser(what) => format!("permission denied to {what}"),
             Right::Table(name) => {
-                let found = run::relation(&info.catalog, &info, name)?;
+                let found = utility::relation(&info.catalog, &info, name)?;
                 let owner = Object::of(&found).map_or(Oid::NONE, |object| object.owner);
                 if has_rights_of(&info.catalog, info.role, owner) {
                     return Ok(());

@@ -1,5 +1,6 @@
 //! Runs statements inside of a statement: those of functions, and those that the server runs for itself.
 
+use super::newest::Again;
 use super::sink::AllRows;
 use super::{ExecContext, lock};
 use crate::bind::ParamTypes;
@@ -28,6 +29,7 @@ pub(crate) async fn run_inner(
     cx: &mut ExecContext<'_>,
 ) -> Result<Answered> {
     let plan = plan_inner(plans, text, params, cx.txn.catalog().shared(), cx.info)?;
+    cx.txn.again = Again::Impossible;
     lock::lock_tables(cx, &plan).await?;
     cx.txn.start_statement();
     let mut rows = AllRows::default();

@@ -27,7 +27,7 @@ pub(crate) fn try_enter(cx: &mut ExecContext<'_>, members: &[TableUse]) -> bool 
     cx.txn.is_unopened() || cx.txn.try_lock_tables(cx.node, members)
 }
 
-/// As `try_enter`, with waiting. `catalog` is the plan's: the statement begins again if it has waited for a change of it.
+/// As `try_enter`, with waiting. `catalog` is the plan's: the statement begins again if it has waited, and can.
 pub(crate) async fn enter(
     cx: &mut ExecContext<'_>,
     catalog: &CatalogSnapshot,
@@ -41,16 +41,15 @@ pub(crate) async fn enter(
         let name = catalog.table(member.table).map_or("", |table| &table.name);
         Box::pin(lock_relation(cx, name, member.object(), member.mode, wait)).await?;
     }
+    cx.txn.again.after_waiting()?;
     let Some(newest) = cx.node.catalog.snapshot(catalog.database) else { return Ok(()) };
     let storage =
         |of: &CatalogSnapshot, member: &TableUse| of.table(member.table).map(|table| table.storage_id);
     // Who cannot begin again reads the rows of his snapshot; locks on these would hold nothing.
-    let may_begin_again =
-        cx.depth == 0 && catalog.local_version == 0 && !cx.txn.options().isolation.keeps_snapshot();
     let is_outdated = |member: &TableUse| {
         storage(catalog, member) != storage(&newest, member)
             && storage(&newest, member).is_some()
-            && (may_begin_again || member.mode != TableMode::AccessShare)
+            && member.mode != TableMode::AccessShare
     };
     if members.iter().any(is_outdated) { Err(SqlError::schema_changed()) } else { Ok(()) }
 }

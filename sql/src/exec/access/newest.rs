@@ -12,6 +12,33 @@ use crate::{Result, SqlError};
 use std::sync::Arc;
 use storage::Ts;
 
+/// Whether the client's statement can begin again, with a new snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Again {
+    /// It has changed a row or run a function, or its transaction keeps its snapshot.
+    Impossible,
+    Possible,
+    /// It is about to.
+    Asked,
+}
+
+impl Again {
+    /// The statement has waited for a member of a family, after it took its snapshot. It begins again if it can, with
+    /// the lock, to see what it has waited for.
+    pub(crate) fn after_waiting(&mut self) -> Result<()> {
+        if *self != Again::Possible {
+            return Ok(());
+        }
+        *self = Again::Asked;
+        Err(SqlError::schema_changed())
+    }
+
+    /// An error of a statement that has begun, as the session is to see it.
+    pub(crate) fn passed_on(self, error: SqlError) -> SqlError {
+        if self == Again::Asked { error } else { error.past_replanning() }
+    }
+}
+
 /// Whether the families that a plan names may have other members by now.
 pub(crate) fn may_miss_members(plan: &Plan, node: &SqlNode) -> bool {
     plan.locks.names_family && !node.catalog.is_unchanged_since(plan.catalog.version)
@@ -45,10 +72,15 @@ pub(crate) async fn catch_up(known: Ts, cx: &mut ExecContext<'_>) -> Result<Arc<
 }
 
 fn newer_than(known: Ts, cx: &mut ExecContext<'_>) -> Option<Arc<CatalogSnapshot>> {
+    renew(cx);
+    Some(cx.txn.catalog().shared().clone()).filter(|catalog| catalog.version > known)
+}
+
+/// Gives the transaction the newest catalog, under its own changes.
+pub(crate) fn renew(cx: &mut ExecContext<'_>) {
     let own = cx.txn.catalog().snapshot();
     if let Some(newest) = cx.node.catalog.snapshot(own.database).filter(|newest| newest.version > own.version)
     {
         cx.txn.catalog_mut().rebase(newest);
     }
-    Some(cx.txn.catalog().shared().clone()).filter(|catalog| catalog.version > known)
 }

@@ -3,6 +3,7 @@
 use super::Caller;
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
+use super::newest::Again;
 use super::tally::{Lasting, Tally};
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
@@ -57,6 +58,7 @@ pub struct TxnHandle {
     pub(crate) large_objects: OpenObjects,
     pub(crate) audit: Audit,
     pub(crate) tally: Tally,
+    pub(crate) again: Again,
     /// The bodies around the running statement, the outermost first.
     pub(crate) callers: Vec<Caller>,
     /// The tables of the modifications that are under way, the innermost last. Their triggers may not redefine them.
@@ -105,6 +107,7 @@ impl TxnHandle {
             large_objects: OpenObjects::default(),
             audit: Audit::default(),
             tally: Tally::default(),
+            again: Again::Impossible,
             callers: Vec::new(),
             changing: SmallVec::new(),
         }

@@ -31,6 +31,7 @@ use super::trigger::{Changed, ChangedTable};
 use super::{BulkRows, Router, constraint, foreign_key, shared_key};
 use crate::exec::access::deferred::keys::Missing;
 use crate::exec::access::lock::{Known, lock_target};
+use crate::exec::access::newest::Again;
 use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::access::{ExecContext, Progress, RowChange, RowSink, Timing};
 use crate::exec::batch::{self as relational, BatchState, GivenRows};
@@ -144,7 +145,7 @@ pub(crate) async fn run(
         change.cx.txn.changing.push(modify.codec.table.oid);
         let made = change.make().await;
         change.cx.txn.changing.pop();
-        made.map_err(SqlError::past_replanning)?;
+        made.map_err(|error| change.cx.txn.again.passed_on(error))?;
         let Change { affected, returning, held, .. } = change;
         state.done = Some(affected);
         state.returning = returning;
@@ -367,6 +368,7 @@ impl Change<'_, '_> {
         mut values: Vec<Datum>,
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
+        self.cx.txn.again = Again::Impossible;
         if !self.modify.triggers.is_empty() && self.modify.is_instead() {
             return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
         }
@@ -644,6 +646,7 @@ impl Change<'_, '_> {
 
     /// Deletes a locked row: its values, then what was found with it elsewhere.
     async fn remove(&mut self, key: &Key, mut row: Vec<Datum>) -> Result<()> {
+        self.cx.txn.again = Again::Impossible;
         let elsewhere = row.split_off(self.codec().width());
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
@@ -693,6 +696,7 @@ impl Change<'_, '_> {
         mut values: Vec<Datum>,
         elsewhere: &[Datum],
     ) -> Result<()> {
+        self.cx.txn.again = Again::Impossible;
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
                 return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))

@@ -59,7 +59,13 @@ impl Router {
         loop {
             let family = self.family(statement)?;
             eval.call.catalog = &family.catalog;
-            let member = descend(statement, family, eval, row, cx)?;
+            let member = match descend(statement, family, eval, row, cx) {
+                Err(none) if none.code() == SqlState::CHECK_VIOLATION && has_grown(statement, family, cx) => {
+                    Box::pin(self.renew(statement, cx)).await?;
+                    continue;
+                }
+                found => found?,
+            };
             // The tables above the target may have got other partitions, too.
             if self.renewals > 0 && !member.plan.belonging.holds(eval, &member.columns.down(row.to_vec()))? {
                 return Err(partition_violation(statement.into(), eval, row));
@@ -67,7 +73,8 @@ impl Router {
             if self.held.contains(&member.plan.codec.table.oid) {
                 return Ok(member);
             }
-            match self.hold(family, member, cx).await {
+            lock(member, cx).await?;
+            match self.pin(family, member, cx).await {
                 Err(changed) if changed.needs_new_plan() => Box::pin(self.renew(statement, cx)).await?,
                 held => return held.map(|()| member),
             }
@@ -84,22 +91,16 @@ impl Router {
         let family = self.family(statement)?;
         let member = family.member(statement, table, cx.info)?;
         if !self.held.contains(&table) {
-            self.hold(family, member, cx).await?;
+            if lock(member, cx).await? {
+                cx.txn.again.after_waiting()?;
+            }
+            self.pin(family, member, cx).await?;
         }
         Ok(member)
     }
 
-    async fn hold(&mut self, family: &FamilyPlan, member: &Member, cx: &mut ExecContext<'_>) -> Result<()> {
+    async fn pin(&mut self, family: &FamilyPlan, member: &Member, cx: &mut ExecContext<'_>) -> Result<()> {
         let table = &member.plan.codec.table;
-        let own = (table.oid, TableMode::RowExclusive);
-        let referenced = table.foreign_keys.iter().map(|key| (key.referenced_table, TableMode::RowShare));
-        for (oid, mode) in std::iter::once(own).chain(referenced) {
-            let wanted = TableUse { database: table.database, table: oid, mode };
-            if !cx.txn.try_lock_tables(cx.node, &[wanted]) {
-                let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
-                Box::pin(lock_relation(cx, &table.name, wanted.object(), mode, wait)).await?;
-            }
-        }
         pin_table(&family.catalog, table, cx).await?;
         self.held.insert(table.oid);
         Ok(())
@@ -111,6 +112,33 @@ impl Router {
         self.renewals += 1;
         Ok(())
     }
+}
+
+/// Locks a member, and the tables that it refers to; `true`: it had to wait.
+async fn lock(member: &Member, cx: &mut ExecContext<'_>) -> Result<bool> {
+    let (table, mut has_waited) = (&member.plan.codec.table, false);
+    let referenced = table.foreign_keys.iter().map(|key| (key.referenced_table, TableMode::RowShare));
+    for (oid, mode) in std::iter::once((table.oid, TableMode::RowExclusive)).chain(referenced) {
+        let wanted = TableUse { database: table.database, table: oid, mode };
+        if !cx.txn.try_lock_tables(cx.node, &[wanted]) {
+            let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+            Box::pin(lock_relation(cx, &table.name, wanted.object(), mode, wait)).await?;
+            has_waited = true;
+        }
+    }
+    Ok(has_waited)
+}
+
+/// Whether the target has got partitions that the statement does not know.
+fn has_grown(statement: &ModifyPlan, family: &FamilyPlan, cx: &ExecContext<'_>) -> bool {
+    let newest = cx.node.catalog.snapshot(family.catalog.database);
+    newest.filter(|newest| newest.version > family.catalog.version).is_some_and(|newest| {
+        let is_new = |member: &&TableDescriptor| !family.roster.has(member.oid);
+        // What the transaction has detached itself is still a partition for all others.
+        let is_own =
+            |member: &&TableDescriptor| cx.txn.catalog().changes().iter().any(|own| own.oid() == member.oid);
+        newest.family(statement.codec.table.oid).iter().any(|member| is_new(member) && !is_own(member))
+    })
 }
 
 /// From the target down to the partition that has none of its own.

@@ -70,6 +70,10 @@ impl Roster {
         })
     }
 
+    pub fn has(&self, table: Oid) -> bool {
+        self.places.contains_key(&table)
+    }
+
     /// The member that stores the row of a key.
     pub fn holder(&self, key: &[u8]) -> Option<Oid> {
         self.by_storage.get(&split_table_prefix(key).ok()?.0.sid).copied()

@@ -1,39 +1,27 @@
 //! SET CONSTRAINTS: when the constraints that it names are checked.
 
-use super::lifecycle::Session;
-use super::run;
-use super::utility::{Outcome, done};
 use crate::catalog::{CatalogSnapshot, Descriptor};
-use crate::exec::access::Timing;
+use crate::exec::access::{ExecContext, Timing};
 use crate::exec::write::check_waiting;
 use crate::info::SessionInfo;
 use crate::words::Deferral;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 
-impl Session {
-    pub(super) async fn set_constraints(
-        &mut self,
-        names: Option<&[Vec<String>]>,
-        deferred: bool,
-    ) -> Result<Outcome> {
-        if !self.txn.in_block() {
-            self.warn(
-                SqlState::NO_ACTIVE_SQL_TRANSACTION,
-                "SET CONSTRAINTS can only be used in transaction blocks",
-            );
-        }
-        self.ensure_handle()?;
-        let timing = if deferred { Timing::Deferred } else { Timing::Immediate };
-        let info = self.info()?;
-        let handle = self.txn.handle.as_mut().expect("ensured above");
-        let constraints = names.map(|names| deferrable(run::snapshot(handle), &info, names)).transpose()?;
-        handle.constraints.set(constraints.as_deref(), timing);
-        if !deferred && handle.constraints.has_waiting() {
-            self.with_context(async |cx| check_waiting(cx, false).await).await?;
-        }
-        done("SET CONSTRAINTS")
+/// `None`: all constraints.
+pub(crate) async fn set_constraints(
+    names: Option<&[Vec<String>]>,
+    deferred: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let timing = if deferred { Timing::Deferred } else { Timing::Immediate };
+    let constraints =
+        names.map(|names| deferrable(cx.txn.catalog().snapshot(), cx.info, names)).transpose()?;
+    cx.txn.constraints.set(constraints.as_deref(), timing);
+    if !deferred && cx.txn.constraints.has_waiting() {
+        check_waiting(cx, false).await?;
     }
+    Ok(())
 }
 
 /// OIDs of constraints by name: in the named schema, or in the first of the search path that has one.

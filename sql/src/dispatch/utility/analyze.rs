@@ -1,0 +1,101 @@
+//! VACUUM and ANALYZE.
+
+use super::relation;
+use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
+use crate::exec::access::ExecContext;
+use crate::info::SessionInfo;
+use crate::privilege::Object;
+use crate::privilege::member::has_rights_of;
+use crate::shared::usage::RelationKind;
+use crate::{Oid, Result, SqlError, SqlState, analyze};
+use rustc_hash::FxHashSet;
+
+/// Old versions go by themselves: of VACUUM only its ANALYZE is left to do.
+pub(crate) async fn vacuum(
+    vacuum: bool,
+    analyze: bool,
+    tables: &[Vec<String>],
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let info = cx.info;
+    // With the tables that the transaction has just made.
+    let catalog = cx.txn.catalog().shared().clone();
+    let found = match tables {
+        [] => all_tables(&catalog),
+        named => {
+            let find = |name: &Vec<String>| table_of(&*relation(&catalog, info, name)?);
+            named.iter().filter(|name| !is_catalog(name)).map(find).collect::<Result<_>>()?
+        }
+    };
+    let mut found = with_partitions(&catalog, found);
+    found.retain(|table| {
+        let is_own = owns(&catalog, info, *table);
+        if !is_own {
+            let name = catalog.get(*table).map_or("", |table| table.name());
+            let what = if vacuum { "vacuum" } else { "analyze" };
+            let message = format!("skipping \"{name}\" --- only table or database owner can {what} it");
+            cx.warning(SqlError::new(SqlState::WARNING, message));
+        }
+        is_own
+    });
+    let usage = |table| info.relation_usage(table, RelationKind::Table).filter(|_| info.tracking.counts);
+    if vacuum {
+        found.iter().filter_map(|table| usage(*table)).for_each(|usage| usage.vacuumed());
+    }
+    let wanted: FxHashSet<Oid> = found.iter().copied().collect();
+    let is_wanted = |table: Oid| wanted.contains(&table);
+    // A partition is read in the pass over the table above it.
+    found.retain(|table| {
+        let mut above = catalog.table(*table).into_iter().flat_map(|table| catalog.partitioned_above(table));
+        analyze && !above.any(|above| is_wanted(above.oid))
+    });
+    for table in found {
+        let (view, cancel) = (cx.txn.open(cx.node).fresh_view(), cx.cancel.clone());
+        for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
+            let Some(usage) = usage(table) else { continue };
+            // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
+            let own = cx.txn.tally.growth(&usage);
+            let stores_rows = catalog.table(table).is_some_and(|table| table.partitioned.is_none());
+            usage.analyzed(if stores_rows { rows - own } else { 0 });
+        }
+    }
+    Ok(())
+}
+
+/// Tables, each once, with the partitions below them.
+fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
+    let (mut all, mut seen) = (vec![], FxHashSet::default());
+    for table in tables.into_iter().filter_map(|table| catalog.table(table)) {
+        let members = if table.partitioned.is_some() { catalog.family(table.oid) } else { vec![table] };
+        all.extend(members.into_iter().map(|member| member.oid).filter(|member| seen.insert(*member)));
+    }
+    all
+}
+
+fn table_of(relation: &Descriptor) -> Result<Oid> {
+    match relation {
+        Descriptor::Table(table) => Ok(table.oid),
+        other => Err(SqlError::not_built(format!("VACUUM or ANALYZE of \"{}\"", other.name()))),
+    }
+}
+
+/// Catalogs are made from the definitions when they are read: there is nothing to clean or to count.
+fn is_catalog(name: &[String]) -> bool {
+    let parts: Vec<&str> = name.iter().map(String::as_str).collect();
+    virtual_named(&parts).is_some()
+}
+
+/// Whether the session's role has the rights of the table's owner, or of the database's.
+fn owns(catalog: &CatalogSnapshot, info: &SessionInfo, table: Oid) -> bool {
+    let owner = |oid: Oid| Object::of(catalog.get(oid)?).map(|object| object.owner);
+    let owners = [owner(table), owner(info.database)];
+    owners.into_iter().flatten().any(|owner| has_rights_of(catalog, info.role, owner))
+}
+
+fn all_tables(catalog: &CatalogSnapshot) -> Vec<Oid> {
+    let tables = catalog.objects().filter_map(|descriptor| match &**descriptor {
+        Descriptor::Table(table) => Some(table.oid),
+        _ => None,
+    });
+    tables.collect()
+}

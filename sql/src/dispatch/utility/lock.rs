@@ -1,0 +1,110 @@
+//! LOCK TABLE.
+
+use super::relation;
+use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
+use crate::exec::access::{ExecContext, lock_relation, newest};
+use crate::parse::LockTable;
+use crate::privilege::Object;
+use crate::privilege::object::denied;
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState};
+use rustc_hash::FxHashSet;
+use txn::{LockObject, TableMode, WaitPolicy};
+
+/// One table after the other, each looked up by its name when its turn comes: in the newest catalog, if the transaction
+/// `sees_newest`. The privilege on a table is that on all below it.
+pub(crate) async fn lock_tables(lock: &LockTable, sees_newest: bool, cx: &mut ExecContext<'_>) -> Result<()> {
+    let wait =
+        if lock.nowait { WaitPolicy::NoWait } else { WaitPolicy::Wait { timeout: cx.info.lock_timeout } };
+    for (name, only) in &lock.tables {
+        let mut locked = FxHashSet::default();
+        // While a table is waited for, its name may go to another, and it may get children.
+        loop {
+            if sees_newest {
+                newest::renew(cx);
+            }
+            let mut missing = relations_to_lock(name, *only, lock.mode, cx)?;
+            missing.retain(|it| locked.insert(it.oid));
+            if missing.is_empty() {
+                break;
+            }
+            for table in &missing {
+                let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
+                lock_relation(cx, &table.name, object, lock.mode, wait).await?;
+                cx.txn.note_lock(table.oid);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A view stands among them in the shape of a table.
+fn relations_to_lock(
+    name: &[String],
+    only: bool,
+    mode: TableMode,
+    cx: &ExecContext<'_>,
+) -> Result<Vec<TableDescriptor>> {
+    let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
+    let found = relation(catalog, cx.info, name)?;
+    if !matches!(*found, Descriptor::Table(_) | Descriptor::View(_)) {
+        return Err(cannot_lock(&found));
+    }
+    require_lock(catalog, role, &found, mode)?;
+    match &*found {
+        Descriptor::View(view) => beneath(catalog, role, view, mode),
+        Descriptor::Table(table) if only => Ok(vec![table.clone()]),
+        table => Ok(catalog.family(table.oid()).into_iter().cloned().collect()),
+    }
+}
+
+/// A view, and the views and tables that it reads, however deep. Each needs the privilege of the view that names it.
+fn beneath(
+    catalog: &CatalogSnapshot,
+    caller: Oid,
+    view: &ViewDescriptor,
+    mode: TableMode,
+) -> Result<Vec<TableDescriptor>> {
+    let (mut all, mut open, mut seen) = (vec![], vec![view], FxHashSet::default());
+    while let Some(view) = open.pop() {
+        all.push(view.as_table());
+        for relation in view.query.relations.iter().filter_map(|relation| catalog.get(relation.oid)) {
+            match &**relation {
+                Descriptor::View(inner) => open.extend(seen.insert(inner.oid).then_some(inner)),
+                Descriptor::Table(table) if table.materialized.is_none() => {
+                    all.extend(catalog.family(table.oid).into_iter().cloned());
+                }
+                _ => continue,
+            }
+            require_lock(catalog, view.acts_as(caller), relation, mode)?;
+        }
+    }
+    Ok(all)
+}
+
+/// 42501 for a role that has none of the privileges that a mode is for.
+fn require_lock(catalog: &CatalogSnapshot, role: Oid, table: &Descriptor, mode: TableMode) -> Result<()> {
+    let changes = Privileges::UPDATE.with(Privileges::DELETE).with(Privileges::TRUNCATE);
+    let any = match mode {
+        TableMode::AccessShare => Privileges::SELECT,
+        TableMode::RowExclusive => changes.with(Privileges::INSERT),
+        _ => changes,
+    };
+    match Object::of(table) {
+        Some(object) if !object.rights(catalog, role).held.intersects(any) => {
+            Err(denied(object.kind, table.name()))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn cannot_lock(other: &Descriptor) -> SqlError {
+    let kind = match other {
+        Descriptor::Index(_) => "indexes",
+        Descriptor::Sequence(_) => "sequences",
+        _ => "this kind of relation",
+    };
+    let message = format!("cannot lock relation \"{}\"", other.name());
+    SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+        .with_detail(format!("This operation is not supported for {kind}."))
+}
