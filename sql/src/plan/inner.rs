@@ -65,16 +65,13 @@ impl Planned {
     }
 }
 
-/// SET, RESET and NOTIFY as the functions that do the same: only the session itself changes its settings, and tells others.
+/// SET and NOTIFY as the functions that do the same: only the session itself changes its settings, and tells others.
 fn as_call(statement: &Statement) -> Result<Option<Statement>> {
     let Body::Session(session) = &statement.body else { return Ok(None) };
     let call = match &**session {
         SessionStatement::Set { scope, name, values: Some(values) } => {
             let (value, local) = (quote_literal(&joined(name, values)?), *scope == SetScope::Local);
             format!("set_config({}, {value}, {local})", quote_literal(name))
-        }
-        SessionStatement::Reset { name: Some(name) } => {
-            format!("set_config({}, NULL, false)", quote_literal(name))
         }
         SessionStatement::Notify { channel, payload } => {
             format!("pg_notify({}, {})", quote_literal(channel), quote_literal(payload))

@@ -45,6 +45,7 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
         Body::Session(session) => match &**session {
             SessionStatement::Backup(backup) => Some(backup.tag()),
             SessionStatement::AlterSystem(_) => Some("ALTER SYSTEM"),
+            SessionStatement::Vacuum { vacuum: true, .. } => Some("VACUUM"),
             _ => None,
         },
         _ => None,

@@ -408,13 +408,7 @@ async fn run(plan: &TriggerPlan, variables: Variables, cx: &mut ExecContext<'_>)
         None => Err(SqlError::internal("trigger without its function")),
     };
     cx.txn.may_end = may_end;
-    match returned? {
-        Returned::Nothing => Err(SqlError::new(
-            SqlState::FUNCTION_EXECUTED_NO_RETURN_STATEMENT,
-            "control reached end of trigger procedure without RETURN",
-        )),
-        returned => Ok(returned),
-    }
+    returned
 }
 
 /// A changed row for AFTER triggers: what happened, before, after.

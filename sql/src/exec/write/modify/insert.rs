@@ -1,0 +1,189 @@
+//! INSERT: new rows from values or a query, one by one or in bulk.
+
+use super::{Change, Collected};
+use crate::exec::access::newest::Again;
+use crate::exec::access::{Progress, RowChange};
+use crate::exec::batch::{self as relational, BatchState};
+use crate::exec::row::select::{self, SelectState};
+use crate::exec::write::source::column_value;
+use crate::exec::write::{BulkRows, constraint};
+use crate::ir::CheckedRow;
+use crate::plan::{ColumnSource, ConflictPlan, InsertRows};
+use crate::types::Datum;
+use crate::words::TriggerEvent;
+use crate::{Oid, Result, SqlError};
+use txn::Key;
+
+/// Rows of an INSERT ... SELECT that are written one by one; those behind them go in bulk.
+const FEW_ROWS: u64 = 10_000;
+
+impl Change<'_, '_> {
+    pub(super) async fn insert(
+        &mut self,
+        rows: &InsertRows,
+        columns: &[(usize, ColumnSource)],
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        match rows {
+            InsertRows::Values { rows, computed } => {
+                let computed = match computed {
+                    Some(plan) => self.query_rows(plan, self.given.clone()).await?.pop().unwrap_or_default(),
+                    None => vec![],
+                };
+                for row in rows {
+                    let mut input = Vec::with_capacity(row.len());
+                    for source in row {
+                        input.push(self.source_value(source, &computed).await?);
+                    }
+                    self.insert_row(&input, columns, on_conflict).await?;
+                }
+            }
+            InsertRows::Select(query) => {
+                let mut state = SelectState::default();
+                loop {
+                    let mut batch = Collected::default();
+                    let params = self.eval.params;
+                    let run = select::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
+                    let progress = Box::pin(run).await?;
+                    for row in &batch.rows {
+                        self.insert_row(row, columns, on_conflict).await?;
+                    }
+                    self.go_on_in_bulk(on_conflict).await?;
+                    if matches!(progress, Progress::Done(_)) {
+                        break;
+                    }
+                }
+            }
+            InsertRows::Batch(query) => {
+                let mut state = BatchState::over(self.given.clone());
+                loop {
+                    let mut batch = Collected::default();
+                    let params = self.eval.params;
+                    let run =
+                        relational::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
+                    let progress = Box::pin(run).await?;
+                    for row in &batch.rows {
+                        self.insert_row(row, columns, on_conflict).await?;
+                    }
+                    self.go_on_in_bulk(on_conflict).await?;
+                    if matches!(progress, Progress::Done(_)) {
+                        break;
+                    }
+                }
+            }
+        }
+        self.end_bulk().await
+    }
+
+    /// Many rows go in bulk, if nobody wants to hear of each.
+    async fn go_on_in_bulk(&mut self, on_conflict: Option<&ConflictPlan>) -> Result<()> {
+        if let Some(bulk) = &mut self.bulk {
+            let taken = bulk.write_if_full(self.eval.call.catalog, self.cx).await?;
+            return taken.map_or(Ok(()), |taken| Err(taken.error));
+        }
+        let unheard =
+            self.modify.returning.is_none() && !self.modify.takes_rows_singly() && !self.checks_written();
+        if self.affected >= FEW_ROWS && on_conflict.is_none() && unheard && !self.shares_keys() {
+            self.bulk = Some(BulkRows::new(&self.cx.node.db));
+        }
+        Ok(())
+    }
+
+    async fn end_bulk(&mut self) -> Result<()> {
+        let Some(bulk) = self.bulk.take() else { return Ok(()) };
+        let taken = Box::pin(bulk.finish(self.eval.call.catalog, self.cx)).await?;
+        taken.map_or(Ok(()), |taken| Err(taken.error))
+    }
+
+    async fn source_value(&self, source: &ColumnSource, input: &[Datum]) -> Result<Datum> {
+        column_value(self.cx, &self.eval, source, input, &[]).await
+    }
+
+    pub(super) async fn insert_row(
+        &mut self,
+        input: &[Datum],
+        columns: &[(usize, ColumnSource)],
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        let mut values = vec![Datum::Null; self.codec().width()];
+        for (column, source) in columns {
+            values[*column] = self.source_value(source, input).await?;
+        }
+        self.insert_values(values, on_conflict).await
+    }
+
+    /// Inserts a row of the table that the statement names.
+    pub(super) async fn insert_values(
+        &mut self,
+        mut values: Vec<Datum>,
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        self.cx.txn.again = Again::Impossible;
+        if !self.modify.triggers.is_empty() && self.modify.is_instead() {
+            return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
+        }
+        if self.codec().table.partitioned.is_some() {
+            values = self.enter_partition(values).await?;
+        }
+        if let Some(values) = self.admit_new(CheckedRow::Inserted, values).await? {
+            self.store_new(values, on_conflict).await?;
+        }
+        self.leave();
+        Ok(())
+    }
+
+    /// A new row as triggers leave it, complete and checked; `None`: one of them left it out.
+    pub(super) async fn admit_new(
+        &mut self,
+        kind: CheckedRow,
+        mut values: Vec<Datum>,
+    ) -> Result<Option<Vec<Datum>>> {
+        if !self.modify.triggers.is_empty() {
+            if self.bulk.is_some() {
+                // The partition has got them since the first row.
+                return Err(SqlError::schema_changed());
+            }
+            match self.before_row(TriggerEvent::Insert, None, Some(values)).await? {
+                Some(row) => values = row,
+                None => return Ok(None),
+            }
+        }
+        self.check_new_row(kind, &mut values).await?;
+        constraint::complete_new_row(self.written(), &self.eval, &mut values)?;
+        Ok(Some(values))
+    }
+
+    pub(super) async fn new_row_id(&mut self) -> Result<i64> {
+        if self.codec().has_row_id() { self.cx.node.next_row_id().await } else { Ok(0) }
+    }
+
+    async fn store_new(&mut self, values: Vec<Datum>, on_conflict: Option<&ConflictPlan>) -> Result<()> {
+        let row_id = self.new_row_id().await?;
+        if let Some(bulk) = &mut self.bulk {
+            self.affected += 1;
+            self.cx.txn.tally.add(&self.modify.codec, self.cx.info, RowChange::Insert);
+            let mut row = self.modify.codec.encoder()?;
+            row.set_all(&values);
+            bulk.turn_to(&self.cx.node.db, self.modify);
+            return bulk.gather(&self.eval, &values, &mut row, row_id, self.affected);
+        }
+        let key = Key::from(self.codec().row_key(&values, row_id)?);
+        if let Some(on_conflict) = on_conflict
+            && let Some(existing) = self.find_conflict(&key, &values, on_conflict).await?
+        {
+            return Box::pin(self.on_conflict(&values, existing, on_conflict)).await;
+        }
+        self.write_new(&key, &values).await?;
+        self.check_row(CheckedRow::Written, &values).await?;
+        self.check_references(None, &values).await?;
+        self.keep_for_triggers(TriggerEvent::Insert, None, Some(&values))?;
+        let xmax = self.xmax(Oid::NONE);
+        self.changed(RowChange::Insert, &values, &xmax).await
+    }
+
+    /// What RETURNING of an INSERT reads behind the row: the transaction that had locked it.
+    pub(super) fn xmax(&self, holder: Oid) -> Vec<Datum> {
+        let shows = self.statement.shows;
+        vec![Datum::Oid(holder); shows.xmax.iter().chain(&shows.table).count()]
+    }
+}

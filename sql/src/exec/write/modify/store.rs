@@ -1,0 +1,170 @@
+//! Rows and index entries of the table in hand in the transaction's buffer, and their locks.
+
+use super::Change;
+use crate::exec::access::lock::{Known, lock_target};
+use crate::exec::write::shared_key;
+use crate::plan::ModifyAction;
+use crate::table::{Entry, duplicate_key};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, txn_error};
+use bytes::Bytes;
+use txn::{Key, LockMode, WaitPolicy};
+
+impl Change<'_, '_> {
+    /// Writes a new row and its index entries; 23505 when a unique key is taken.
+    pub(super) async fn write_new(&mut self, key: &Key, values: &[Datum]) -> Result<()> {
+        let mut row = vec![];
+        self.codec().encode_row(values, &mut row)?;
+        if self.codec().has_row_id() {
+            self.cx.txn.open(self.cx.node).put_own(key.clone(), row.into());
+        } else {
+            self.insert_unique(key.clone(), row, self.codec().table.primary_key).await?;
+        }
+        for at in 0..self.codec().indexes.len() {
+            if let Some(entry) = self.entry(at, values, key)? {
+                self.write_entry(at, entry).await?;
+                self.admit(at, key, values).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn entry(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Option<Entry>> {
+        let codec = self.codec();
+        codec.indexes[index].entry(values, codec.key_suffix(key), &self.eval)
+    }
+
+    async fn write_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
+        if entry.exclusive && self.codec().indexes[index].is_shared() {
+            let codec = &self.modify.codec;
+            return Box::pin(shared_key::write(self.cx, codec.table.oid, &codec.indexes[index], entry)).await;
+        }
+        if entry.exclusive {
+            let tag = self.codec().indexes[index].oid;
+            return self.insert_unique(entry.key.into(), entry.value, tag).await;
+        }
+        self.cx.txn.open(self.cx.node).put_own(entry.key.into(), entry.value.into());
+        Ok(())
+    }
+
+    /// Removes an index entry. Who wants to have its unique key waits: this transaction may roll back.
+    async fn free_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
+        if entry.exclusive && self.codec().indexes[index].is_shared() {
+            return Box::pin(shared_key::free(self.cx, entry)).await;
+        }
+        let key = Key::from(entry.key);
+        if entry.exclusive {
+            self.lock_new(&key).await?;
+        }
+        // An index that is being built may get the entry meanwhile: the row is what others could have changed.
+        self.cx.txn.open(self.cx.node).delete_own(key);
+        Ok(())
+    }
+
+    /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same
+    /// key is waited for and a taken key is reported here, not at COMMIT.
+    async fn insert_unique(&mut self, key: Key, row: Vec<u8>, index: Oid) -> Result<()> {
+        if self.lock_new(&key).await?.is_some() {
+            let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, &key);
+            return Err(error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index")));
+        }
+        self.cx.txn.open(self.cx.node).insert(key, row.into(), index.0);
+        Ok(())
+    }
+
+    /// Locks a key that is about to be written; its newest row, which counts at any isolation level.
+    async fn lock_new(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let txn = self.cx.txn.open(self.cx.node);
+        if storage::key::is_unlogged(key) {
+            // Nobody else writes the tables of a session.
+            return txn.get_latest(key).await.map_err(txn_error);
+        }
+        match txn.lock_row(key, LockMode::Update, wait).await {
+            Ok(locked) => self.newest(key, locked).await,
+            Err(txn::Error::WriteConflict { .. }) => txn.get_latest(key).await.map_err(txn_error),
+            Err(error) => Err(txn_error(error)),
+        }
+    }
+
+    pub(super) async fn lock(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Nothing).await
+    }
+
+    /// Locks a row that the statement has read and is about to change.
+    pub(super) async fn lock_seen(&mut self, key: &Key) -> Result<txn::Locked> {
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        lock_target(self.cx, &self.modify.codec.table.name, key, self.strength(), wait, Known::Seen).await
+    }
+
+    /// Locks a key; its newest row, the transaction's own writes included.
+    pub(super) async fn lock_latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        // Who only relies on the key goes on: a change of the key locks more.
+        let locked = self.lock(key, LockMode::NoKeyUpdate).await?;
+        self.newest(key, locked).await
+    }
+
+    /// The newest row of a key that was just locked, the transaction's own writes included.
+    pub(super) async fn newest(&mut self, key: &Key, locked: txn::Locked) -> Result<Option<Bytes>> {
+        let own = self.cx.txn.open(self.cx.node).written(key).await.map_err(txn_error)?;
+        Ok(own.map_or(locked.newest, |own| own.row))
+    }
+
+    /// A row whose key columns change, or that goes, is locked against those who rely on the key, too.
+    pub(super) async fn lock_key_of(&mut self, row: &Key) -> Result<()> {
+        self.lock(row, LockMode::Update).await.map(drop)
+    }
+
+    /// How strongly the rows that are found are locked before anything is known of their change.
+    pub(super) fn strength(&self) -> LockMode {
+        match self.statement.action {
+            ModifyAction::Update { .. } => LockMode::NoKeyUpdate,
+            ModifyAction::Insert { .. }
+            | ModifyAction::Delete { .. }
+            | ModifyAction::Merge { .. }
+            | ModifyAction::Referential => LockMode::Update,
+        }
+    }
+
+    pub(super) fn decode(&self, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
+        let codec = self.codec();
+        let mut values = vec![Datum::Null; codec.width()];
+        codec.decode(key, row, codec.live_columns(), &mut values)?;
+        Ok(values)
+    }
+
+    /// Whether this very statement wrote the key already.
+    pub(super) fn wrote(&mut self, key: &Key) -> bool {
+        self.cx.txn.open(self.cx.node).wrote_in_statement(key)
+    }
+
+    /// Removes a row and its index entries.
+    pub(super) async fn erase(&mut self, key: &Key, old: &[Datum]) -> Result<()> {
+        for at in 0..self.codec().indexes.len() {
+            if let Some(entry) = self.entry(at, old, key)? {
+                self.free_entry(at, entry).await?;
+            }
+        }
+        self.cx.txn.open(self.cx.node).delete(key.clone());
+        Ok(())
+    }
+
+    pub(super) async fn replace_entries(&mut self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<()> {
+        for at in 0..self.codec().indexes.len() {
+            let (before, after) = (self.entry(at, old, key)?, self.entry(at, values, key)?);
+            let stays = before == after;
+            if !stays && let Some(before) = before {
+                self.free_entry(at, before).await?;
+            }
+            let Some(after) = after else { continue };
+            if !stays {
+                self.write_entry(at, after).await?;
+            }
+            if !stays || self.changes_excluded(at, old, values)? {
+                self.admit(at, key, values).await?;
+            }
+        }
+        Ok(())
+    }
+}
