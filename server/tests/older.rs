@@ -129,3 +129,26 @@ async fn a_directory_with_a_feature_of_a_later_build_is_refused() {
     let told = format!("time-travel, written by PhantomDB 9.9, which this PhantomDB {version}");
     assert!(refused.contains(&told), "{refused}");
 }
+
+/// Without the check, a body gets into the catalog as it did in version 0.1.
+#[tokio::test(flavor = "multi_thread")]
+async fn stored_bodies_with_harmless_flaws_go_on_working() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = crate::support::start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let flawed = [
+        ("() returns void", "begin return null; end", ""),
+        ("(out n int)", "begin n := 1; return n; end", "1"),
+        ("() returns int", "declare n int := 1; n int := 2; begin return n; end", "2"),
+        ("() returns int", "begin raise notice '% %', 1; return 3; end", "3"),
+    ];
+    for (head, body, answer) in flawed {
+        let create = format!("create function f{head} language plpgsql as $${body}$$");
+        assert!(client.batch_execute(&create).await.is_err(), "{body}");
+        client.batch_execute(&format!("set local check_function_bodies = off; {create}")).await.unwrap();
+        assert_eq!(ask(&client, "select f()").await, format!("select f()\n{answer}\n"));
+        client.batch_execute("drop function f").await.unwrap();
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}

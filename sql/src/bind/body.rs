@@ -6,7 +6,7 @@ use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::parse::lexer::tokens;
 use crate::parse::parse_function;
-use crate::parse::plpgsql::program::{Command, Gives, Header, Op, Program, Source};
+use crate::parse::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
 use crate::registry::{ProcRow, Registry, Volatility};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
@@ -59,7 +59,7 @@ pub(crate) fn gives(function: &FunctionDescriptor) -> Gives {
 }
 
 /// Reads the body of a function.
-pub(crate) fn program_of(function: &FunctionDescriptor) -> Result<Program> {
+pub(crate) fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Program> {
     let mut given: Vec<&str> = parameters(function).into_iter().map(|(_, name, _)| name).collect();
     let (numbered, gives) = (given.len(), gives(function));
     if gives == Gives::Trigger {
@@ -70,7 +70,7 @@ pub(crate) fn program_of(function: &FunctionDescriptor) -> Result<Program> {
     parse_function(
         function.language,
         &function.body,
-        &Header { name: &function.name, given, numbered, gives },
+        &Header { name: &function.name, given, numbered, gives, reading },
     )
 }
 
@@ -116,8 +116,9 @@ pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescri
 
 /// The names before parentheses in a body that has nothing but expressions.
 fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
-    let program =
-        program_of(function).ok().filter(|_| !function.returns_set && !function.has_own_session())?;
+    let program = program_of(function, Reading::ToRun)
+        .ok()
+        .filter(|_| !function.returns_set && !function.has_own_session())?;
     let is_value = |op: &Op| match op {
         Op::Command(Command::Run { source: Source::Query(_), into: Some(_) }) => true,
         Op::Command(command) => matches!(command, Command::Perform(_) | Command::Answer(_)),

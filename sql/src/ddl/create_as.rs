@@ -168,7 +168,7 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         portable: None,
     };
     let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
-    let tag = done.map_err(SqlError::past_replanning)?;
+    let tag = done.map_err(|error| cx.txn.again.passed_on(error))?;
     // The tag ends with the number of rows.
     Ok(tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0))
 }

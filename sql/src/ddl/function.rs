@@ -10,6 +10,7 @@ use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor
 use crate::exec::access::ExecContext;
 use crate::expr::routine::extra_check;
 use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
+use crate::parse::plpgsql::program::Reading;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -142,7 +143,7 @@ pub(super) fn described(
 
 /// Refuses a body that cannot run, as far as its text tells.
 fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    let program = program_of(function)?;
+    let program = program_of(function, Reading::ToCheck)?;
     let Some(setting) = extra_check(cx.info, "shadowed_variables") else { return Ok(()) };
     for name in &program.shadowing {
         let message = format!("variable \"{name}\" shadows a previously defined variable");

@@ -1,7 +1,7 @@
 //! Walks over the typed tree: an expression's operands, a query's expressions and queries.
 
 use super::{
-    ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, FromKind, InsertSource,
+    Bound, ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, FromKind, InsertSource,
     MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
 };
 
@@ -179,6 +179,23 @@ impl Modify {
         if let ModifyKind::Insert { source: InsertSource::Query(query), .. } = &self.kind {
             query.for_each_query(depth + 1, visit);
         }
+    }
+}
+
+impl Bound {
+    /// Whether the statement has an expression of some kind, however deep.
+    pub fn any_expr(&self, is_one: &dyn Fn(&Expr) -> bool) -> bool {
+        let mut found = false;
+        let mut in_expr = |expr: &Expr| expr.walk(&mut |e| found |= is_one(e));
+        let mut in_query = |query: &Query, _| query.for_each_expr(&mut in_expr);
+        match self {
+            Bound::Query(query) => query.for_each_query(0, &mut in_query),
+            Bound::Modify(modify) => {
+                modify.for_each_query(0, &mut in_query);
+                modify.for_each_expr(&mut in_expr);
+            }
+        }
+        found
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which statements compute for long though they touch few rows: those with calls whose time their arguments do not bound.
 
-use crate::ir::{Bound, Expr, ExprKind, Query};
+use crate::ir::{Bound, Expr, ExprKind};
 use crate::registry::{Registry, extension};
 
 /// `prosrc` of such functions, or how it begins: hashes of passwords, patterns, texts and arrays of any length,
@@ -44,17 +44,7 @@ pub enum Effort {
 
 impl Effort {
     pub(super) fn of(bound: &Bound) -> Effort {
-        let mut found = false;
-        let mut in_expr = |expr: &Expr| expr.walk(&mut |e| found |= is_long(e));
-        let mut in_query = |query: &Query, _| query.for_each_expr(&mut in_expr);
-        match bound {
-            Bound::Query(query) => query.for_each_query(0, &mut in_query),
-            Bound::Modify(modify) => {
-                modify.for_each_query(0, &mut in_query);
-                modify.for_each_expr(&mut in_expr);
-            }
-        }
-        if found { Effort::Any } else { Effort::Little }
+        if bound.any_expr(&is_long) { Effort::Any } else { Effort::Little }
     }
 }
 

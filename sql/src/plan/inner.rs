@@ -26,7 +26,7 @@ pub(crate) type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
 
 #[derive(Debug)]
 pub(crate) struct Planned {
-    params: ParamTypes,
+    pub(crate) params: ParamTypes,
     outlook: Outlook,
     pub(crate) plan: Arc<Plan>,
     /// The fields of its rows, if it gives any.

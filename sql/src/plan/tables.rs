@@ -3,8 +3,10 @@
 
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::ir::{Bound, CteBody, FromIndex, FromKind, Modify, Query};
+use crate::bind::body::leaves_trace;
+use crate::catalog::{Descriptor, NEXTVAL, TableDescriptor};
+use crate::ir::{Bound, CteBody, Expr, ExprKind, FromIndex, FromKind, Modify, Query};
+use crate::registry::Registry;
 use crate::words::LockStrength;
 use txn::{LockObject, TableMode};
 
@@ -24,6 +26,8 @@ pub struct Locks {
     pub rows: Option<LockStrength>,
     /// One of the tables stands for the rows of its partitions or heirs, too.
     pub names_family: bool,
+    /// It calls a built-in function whose effect a second run would repeat, so it cannot begin again after a wait.
+    pub leaves_trace: bool,
 }
 
 impl TableUse {
@@ -42,7 +46,16 @@ pub(crate) fn locks_of(bound: &Bound) -> Locks {
             modify.for_each_query(0, &mut |query, _| locks.add_query(query));
         }
     }
+    locks.leaves_trace = locks.names_family && bound.any_expr(&has_lasting_effect);
     locks.sorted()
+}
+
+/// A sequence may have gaps.
+fn has_lasting_effect(expr: &Expr) -> bool {
+    let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = &expr.kind else {
+        return false;
+    };
+    *function != NEXTVAL && Registry::get().proc(*function).is_some_and(leaves_trace)
 }
 
 impl Locks {

@@ -354,7 +354,7 @@ impl Session {
                 return Ok(Step::from(done));
             }
             let mut execution = dispatch::start(plan, params);
-            self.allow_again();
+            self.allow_again(plan);
             let outcome = self.execute(&mut execution, max_rows, sink).await;
             let has_waited = self.asks_again();
             let error = match outcome {

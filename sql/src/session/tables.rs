@@ -61,7 +61,7 @@ impl Session {
         for tries in 1..=MOST_TRIES {
             // Going back gives up the locks that were waited for: the last try goes on instead.
             if tries < MOST_TRIES {
-                self.allow_again();
+                self.allow_again(plan);
             }
             let handle = self.txn.handle.as_mut().expect("the query has begun");
             handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
@@ -108,16 +108,14 @@ impl Session {
     }
 
     /// Before the first call of an execution.
-    pub(super) fn allow_again(&mut self) {
-        if let Some(handle) = self.txn.handle.as_mut().filter(|it| !it.options().isolation.keeps_snapshot()) {
-            handle.again = Again::Possible;
+    pub(super) fn allow_again(&mut self, plan: &Plan) {
+        if let Some(handle) = &mut self.txn.handle {
+            handle.again = Again::at_start(plan, handle.options().isolation);
         }
     }
 
     /// After it: whether it wants to begin again because it has waited.
     pub(super) fn asks_again(&mut self) -> bool {
-        let again =
-            self.txn.handle.as_mut().map(|handle| std::mem::replace(&mut handle.again, Again::Impossible));
-        again == Some(Again::Asked)
+        self.txn.handle.as_mut().is_some_and(|handle| handle.again.end())
     }
 }

@@ -11,8 +11,9 @@ use crate::plan::Plan;
 use crate::{Result, SqlError};
 use std::sync::Arc;
 use storage::Ts;
+use txn::Isolation;
 
-/// Whether the client's statement can begin again, with a new snapshot.
+/// Whether the running statement can begin again, with a new snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Again {
     /// It has changed a row or run a function, or its transaction keeps its snapshot.
@@ -23,6 +24,20 @@ pub(crate) enum Again {
 }
 
 impl Again {
+    /// Of a statement that has done nothing yet.
+    pub(crate) fn at_start(plan: &Plan, isolation: Isolation) -> Again {
+        if isolation.keeps_snapshot() || plan.locks.leaves_trace {
+            Again::Impossible
+        } else {
+            Again::Possible
+        }
+    }
+
+    /// When its first call has ended: whether it wants to begin again.
+    pub(crate) fn end(&mut self) -> bool {
+        std::mem::replace(self, Again::Impossible) == Again::Asked
+    }
+
     /// The statement has waited for a member of a family, after it took its snapshot. It begins again if it can, with
     /// the lock, to see what it has waited for.
     pub(crate) fn after_waiting(&mut self) -> Result<()> {

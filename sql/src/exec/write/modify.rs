@@ -28,6 +28,7 @@ mod targets;
 mod update;
 
 pub(crate) use copied::CopiedRows;
+pub(super) use members::hold_members;
 
 use super::referential::Task;
 use super::trigger::{Changed, ChangedTable};

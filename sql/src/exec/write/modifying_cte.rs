@@ -55,6 +55,11 @@ async fn run_parts(
 ) -> Result<String> {
     // One snapshot for all: the transaction opens before the first of them reads.
     cx.txn.write(cx.node, parts.command())?;
+    for part in &parts.parts {
+        if let PlanKind::Modify(modify) = &part.kind {
+            modify::hold_members(plan, modify, params, cx).await?;
+        }
+    }
     let mut given = GivenRows::default();
     let mut tag = String::new();
     for part in &parts.parts {

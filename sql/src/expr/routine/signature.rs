@@ -5,7 +5,7 @@ use crate::bind::body::{gives, parameters};
 use crate::bind::{concrete_function, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::parse::parse_function;
-use crate::parse::plpgsql::program::{Declared, Gives, Header, Program, Slot};
+use crate::parse::plpgsql::program::{Declared, Gives, Header, Program, Reading, Slot};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -85,7 +85,13 @@ impl Signature {
 
     /// The program of a DO, and its signature.
     pub(super) fn of_block(body: &str) -> Result<(Program, Signature)> {
-        let header = Header { name: "inline_code_block", given: vec![], numbered: 0, gives: Gives::Void };
+        let header = Header {
+            name: "inline_code_block",
+            given: vec![],
+            numbered: 0,
+            gives: Gives::Void,
+            reading: Reading::ToCheck,
+        };
         let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
         let answer =
             Answer { typed: Typed::plain(TypeRef::of(Oid::VOID)), variables: vec![], gives: Gives::Void };

@@ -7,6 +7,7 @@ use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
 use crate::info::Outlook;
 use crate::parse::plpgsql::program::Program;
+use crate::parse::plpgsql::program::Reading;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
@@ -132,7 +133,7 @@ impl Routine {
         if let Some(routine) = kept {
             return Ok(routine);
         }
-        let program = program_of(function)?;
+        let program = program_of(function, Reading::ToRun)?;
         let signature = Signature::of(function, types, &program, cx.catalog)?;
         let routine = Routine::new(Arc::new(program), Arc::new(signature), shelf.number);
         let mut routines = shelf.routines.lock();

@@ -3,7 +3,7 @@
 use super::Run;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::exec::access::cursor::is_query;
-use crate::exec::access::newest::lock_and_learn;
+use crate::exec::access::newest::{Again, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_piece};
 use crate::parse::plpgsql::program::{Into, PieceId, Source, Target};
@@ -224,14 +224,24 @@ impl Run {
         if ready.planned.may_end_transaction(&self.body.catalog) {
             self.read_loops_to_end(cx).await?;
         }
-        let (session, params) = (self.body.session.clone(), std::mem::take(&mut ready.params));
-        let inner = &mut cx.with_info(&session);
-        self.begin(ready, inner).await.map_err(|error| self.failed(error, ready))?;
-        let plan = &ready.planned.plan;
-        let limit = most.filter(|_| is_query(plan)).map(|most| most as u64);
         let mut first = FirstRows { most: most.map_or(0, |most| most.max(2)), ..FirstRows::default() };
-        let mut running = inner.runner.start(plan, params);
-        let progress = running.go_on(inner, limit, &mut first).await;
+        let progress = loop {
+            let (progress, has_waited) = self.try_to_run(ready, most, &mut first, cx).await;
+            if !has_waited {
+                break progress;
+            }
+            // It has the lock of one more member now, and sees what it has waited for.
+            renew(cx);
+            self.body.follow(cx)?;
+            let (types, params) = (ready.planned.params.clone(), std::mem::take(&mut ready.params));
+            *ready = Ready {
+                piece: ready.piece,
+                began: ready.began,
+                ..self.of_text(ready.text.clone(), types, params, cx)?
+            };
+        };
+        let session = self.body.session.clone();
+        let inner = &mut cx.with_info(&session);
         self.body.machine.row_count = match progress.map_err(|error| self.failed(error, ready))? {
             // Tags of statements with rows end in their number.
             Progress::Done(tag) => tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(first.count),
@@ -240,6 +250,32 @@ impl Run {
         ready.count(self.body.machine.row_count, inner);
         self.body.follow(inner)?;
         Ok(first)
+    }
+
+    /// The first call of a statement, and whether it is to begin again: then `ready` still has its parameters.
+    async fn try_to_run(
+        &mut self,
+        ready: &mut Ready,
+        most: Option<usize>,
+        first: &mut FirstRows,
+        cx: &mut ExecContext<'_>,
+    ) -> (Result<Progress>, bool) {
+        let session = self.body.session.clone();
+        let inner = &mut cx.with_info(&session);
+        if let Err(error) = self.begin(ready, inner).await {
+            return (Err(error), false);
+        }
+        let plan = &ready.planned.plan;
+        let may_repeat = plan.locks.names_family && self.body.routine.signature.is_volatile;
+        if may_repeat {
+            inner.txn.again = Again::at_start(plan, inner.txn.options().isolation);
+        }
+        let params = if may_repeat { ready.params.clone() } else { std::mem::take(&mut ready.params) };
+        let limit = most.filter(|_| is_query(plan)).map(|most| most as u64);
+        let mut running = inner.runner.start(plan, params);
+        let progress = running.go_on(inner, limit, first).await;
+        let has_waited = inner.txn.again.end() && progress.as_ref().is_err_and(SqlError::needs_new_plan);
+        (progress, has_waited)
     }
 
     /// The value of an expression that takes a statement. ROW_COUNT does not tell of it.

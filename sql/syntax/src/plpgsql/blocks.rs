@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::pieces::{near, take_assignment, take_mark, token};
-use super::program::{Address, Condition, Declared, Op, Part, Place, Slot, Target};
+use super::program::{Address, Condition, Declared, Op, Part, Place, Reading, Slot, Target};
 use super::{state_of, wrong};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
@@ -144,6 +144,7 @@ impl Compiler<'_> {
     pub(super) fn new_name(&mut self) -> Result<String> {
         if let Some(Token::Word(word)) = self.c.peek()
             && self.scope().names.iter().any(|(known, _)| *known == word.value)
+            && self.reading == Reading::ToCheck
         {
             return Err(near(&self.c, "duplicate declaration"));
         }

@@ -3,8 +3,8 @@
 use super::cursors::BoundCursor;
 use super::pieces::{self, near};
 use super::program::{
-    Address, Declared, Gives, Header, Instruction, Op, Part, PieceId, Place, Program, SELECT, Slot, Sql,
-    SqlKind, Target, Variable, qualified,
+    Address, Declared, Gives, Header, Instruction, Op, Part, PieceId, Place, Program, Reading, SELECT, Slot,
+    Sql, SqlKind, Target, Variable, qualified,
 };
 use super::wrong;
 use crate::Cursor;
@@ -16,6 +16,7 @@ pub(super) struct Compiler<'a> {
     pub(super) c: Cursor<'a>,
     pub(super) program: Program,
     pub(super) gives: Gives,
+    pub(super) reading: Reading,
     /// That of the next instruction.
     pub(super) place: Place,
     /// The function's first, the innermost last.
@@ -49,6 +50,7 @@ impl<'a> Compiler<'a> {
             c,
             program: Program { numbered: header.numbered, ..Program::default() },
             gives: header.gives,
+            reading: header.reading,
             place: Place::Function,
             scopes: vec![],
             depth: 0,

@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::pieces::{find, outside, token, whole, word};
-use super::program::{Command, Declared, Failure, Gives, Op, SqlKind, Target};
+use super::program::{Command, Declared, Failure, Gives, Op, Reading, SqlKind, Target};
 use super::wrong;
 use crate::lexer::offset_of;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -230,6 +230,9 @@ impl Compiler<'_> {
         let value = match (self.gives, is_next) {
             (Gives::Value | Gives::Trigger, _) | (Gives::Set, true) => Some(self.value(&[])?),
             _ if self.c.peek() == Some(&Token::SemiColon) => None,
+            (Gives::Outs | Gives::Void, false) if self.reading == Reading::ToRun => {
+                self.value(&[]).map(|_| None)?
+            }
             (Gives::Set | Gives::SetOfOuts, false) => {
                 return Err(refused("function returning set").with_hint("Use RETURN NEXT or RETURN QUERY."));
             }

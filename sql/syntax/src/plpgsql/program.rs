@@ -32,6 +32,17 @@ pub struct Header<'a> {
     /// How many of them `$n` finds.
     pub numbered: usize,
     pub gives: Gives,
+    pub reading: Reading,
+}
+
+/// Why a body is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reading {
+    /// It is new, and is refused wherever PostgreSQL refuses it.
+    ToCheck,
+    /// The catalog has it. Version 0.1 took a value behind a RETURN that needs none, a name that is declared twice, and a
+    /// RAISE with the wrong number of arguments: such functions go on working.
+    ToRun,
 }
 
 /// What RETURN has to bring.

@@ -5,7 +5,7 @@ use super::pieces::{
     between, closing, find, item, listed, near, outside, take_assignment, token, whole, word,
 };
 use super::program::{
-    Command, Diagnostic, Failure, Into, Op, Part, Place, Raise, SELECT, Source, SqlKind, Target,
+    Command, Diagnostic, Failure, Into, Op, Part, Place, Raise, Reading, SELECT, Source, SqlKind, Target,
 };
 use super::wrong;
 use crate::lexer::offset_of;
@@ -169,7 +169,11 @@ impl Compiler<'_> {
                 self.operand(&["using"])?;
                 given += 1;
             }
-            if given != raise.format.len() - 1 {
+            if given != raise.format.len() - 1 && self.reading == Reading::ToRun {
+                let rest = raise.format.split_off(given.min(raise.format.len())).join("%");
+                raise.format.resize(given, String::new());
+                raise.format.push(rest);
+            } else if given != raise.format.len() - 1 {
                 let count = if given < raise.format.len() { "few" } else { "many" };
                 let message = format!("too {count} parameters specified for RAISE");
                 return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));

@@ -4,16 +4,32 @@
 //! (SET, RETURNING, policies, transition tables) sees them as rows of the table that it names.
 
 use super::Change;
-use crate::exec::access::RowChange;
+use crate::exec::access::{ExecContext, RowChange};
 use crate::exec::write::constraint::{self, Written};
 use crate::exec::write::trigger::Changed;
+use crate::expr::{CallContext, EvalContext};
 use crate::ir::CheckedRow;
-use crate::plan::{Member, ModifyAction};
+use crate::plan::{Member, ModifyAction, ModifyPlan, Plan};
 use crate::types::Datum;
 use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::Key;
+
+/// Holds the members that a part of a statement will search, before any part has changed a row.
+pub(in crate::exec::write) async fn hold_members(
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    // What runs first has not told its parameters yet.
+    if modify.family.is_none() || modify.first.is_some() {
+        return Ok(());
+    }
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    Change::new(plan, modify, eval, cx).hold_searched().await
+}
 
 impl<'e> Change<'e, '_> {
     pub(in crate::exec::write) fn enter(&mut self, member: &'e Member) {
