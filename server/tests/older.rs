@@ -145,7 +145,7 @@ async fn stored_bodies_with_harmless_flaws_go_on_working() {
     for (head, body, answer) in flawed {
         let create = format!("create function f{head} language plpgsql as $${body}$$");
         assert!(client.batch_execute(&create).await.is_err(), "{body}");
-        client.batch_execute(&format!("set local check_function_bodies = off; {create}")).await.unwrap();
+        client.batch_execute(&format!("set check_function_bodies = off; {create}; reset all")).await.unwrap();
         assert_eq!(ask(&client, "select f()").await, format!("select f()\n{answer}\n"));
         client.batch_execute("drop function f").await.unwrap();
     }

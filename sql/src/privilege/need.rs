@@ -361,8 +361,8 @@ impl<'q> Needs<'q> {
             need.read
                 .insert(ranges.get(at).and_then(|range| allowed_column(range, column)).unwrap_or(column));
         } else if let Some(FromKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
-            let ranges = usize::try_from(column - 1).ok().and_then(|at| merged.get(at));
-            ranges.into_iter().for_each(|e| self.expr_at(e, level));
+            let read = (1..).zip(merged).filter(|(number, _)| column == WHOLE_ROW || column == *number);
+            read.for_each(|(_, e)| self.expr_at(e, level));
         }
     }
 
