@@ -187,6 +187,11 @@ pub(in crate::ddl) async fn attach(
         let message = format!("\"{}\" is not an index", found.name());
         return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
     };
+    // The indexes above may become valid too. From the top down, as every statement about a whole family locks.
+    let above: Vec<_> = cx.txn.catalog().snapshot().partitioned_above(&table).cloned().collect();
+    for table in above.iter().rev() {
+        change::exclude_definitions(cx, table).await?;
+    }
     change::exclude_definitions(cx, &table).await?;
     // Written as it is, so that of two who attach its last parts the second knows of the first.
     change::replace(cx, Descriptor::Index(index.clone())).await?;
