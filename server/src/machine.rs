@@ -93,6 +93,13 @@ pub fn raise_file_limit() -> io::Result<()> {
     Err(io::Error::last_os_error())
 }
 
+/// Ends the process without running the destructors of C++: a thread that is still inside RocksDB would meet what they
+/// have destroyed, and abort.
+pub fn exit(status: i32) -> ! {
+    // SAFETY: takes no pointers and does not return.
+    unsafe { libc::_exit(status) }
+}
+
 /// How many files the process may have open now.
 pub(crate) fn file_limit() -> io::Result<usize> {
     Ok(usize::try_from(file_limits()?.rlim_cur).unwrap_or(usize::MAX))

@@ -6,7 +6,6 @@ use server::config::Options;
 use server::start::{self, StartError};
 use server::{backups, machine, manual, operate, recover};
 use std::io::Write;
-use std::process::ExitCode;
 use std::time::Duration;
 
 #[global_allocator]
@@ -18,7 +17,7 @@ const MOST_THREADS: usize = 300_000;
 /// How long the end waits for such threads: one may hang on a mounted folder of backups.
 const LAST_THREADS: Duration = Duration::from_secs(10);
 
-fn main() -> ExitCode {
+fn main() {
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),
@@ -33,11 +32,12 @@ fn main() -> ExitCode {
             concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n").as_bytes(),
         ),
     };
+    let _ = std::io::stdout().flush();
     match result {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => machine::exit(0),
         Err(message) => {
             let _ = writeln!(std::io::stderr(), "phantomdb: {message}");
-            ExitCode::FAILURE
+            machine::exit(1)
         }
     }
 }
