@@ -9,6 +9,16 @@ use super::{
 };
 use crate::{Result, Ts};
 
+/// The same call on whichever implementation an enum holds: their types differ, so no function can do it.
+macro_rules! each {
+    ($any:expr, $inner:ident => $call:expr) => {
+        match $any {
+            Self::Lsm($inner) => $call,
+            Self::Mem($inner) => $call,
+        }
+    };
+}
+
 /// Any engine.
 pub enum AnyEngine {
     Lsm(LsmEngine),
@@ -44,17 +54,11 @@ impl Engine for AnyEngine {
     type Snap = AnySnapshot;
 
     fn ranges(&self) -> Result<Vec<(RangeId, ApplyState)>> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.ranges(),
-            AnyEngine::Mem(engine) => engine.ranges(),
-        }
+        each!(self, engine => engine.ranges())
     }
 
     fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.apply(turn),
-            AnyEngine::Mem(engine) => engine.apply(turn),
-        }
+        each!(self, engine => engine.apply(turn))
     }
 
     fn snapshot(&self) -> AnySnapshot {
@@ -65,94 +69,55 @@ impl Engine for AnyEngine {
     }
 
     fn persisted(&self, range: RangeId) -> Result<Option<ApplyState>> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.persisted(range),
-            AnyEngine::Mem(engine) => engine.persisted(range),
-        }
+        each!(self, engine => engine.persisted(range))
     }
 
     fn checkpoint(&self) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.checkpoint(),
-            AnyEngine::Mem(engine) => engine.checkpoint(),
-        }
+        each!(self, engine => engine.checkpoint())
     }
 
     fn stage(&self, space: Space, fill: Fill<'_>) -> Result<Option<String>> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.stage(space, fill),
-            AnyEngine::Mem(engine) => engine.stage(space, fill),
-        }
+        each!(self, engine => engine.stage(space, fill))
     }
 
     fn unstage(&self, only: Option<&str>) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.unstage(only),
-            AnyEngine::Mem(engine) => engine.unstage(only),
-        }
+        each!(self, engine => engine.unstage(only))
     }
 
     fn reclaim(&self, space: Space, span: &Span) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.reclaim(space, span),
-            AnyEngine::Mem(engine) => engine.reclaim(space, span),
-        }
+        each!(self, engine => engine.reclaim(space, span))
     }
 
     fn approx_bytes(&self, span: &Span) -> Result<u64> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.approx_bytes(span),
-            AnyEngine::Mem(engine) => engine.approx_bytes(span),
-        }
+        each!(self, engine => engine.approx_bytes(span))
     }
 
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.apply_unlogged(batch, mode),
-            AnyEngine::Mem(engine) => engine.apply_unlogged(batch, mode),
-        }
+        each!(self, engine => engine.apply_unlogged(batch, mode))
     }
 
     fn compacted_with(&self, span: &Span) -> Result<u64> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.compacted_with(span),
-            AnyEngine::Mem(engine) => engine.compacted_with(span),
-        }
+        each!(self, engine => engine.compacted_with(span))
     }
 
     fn set_gc_safe_point(&self, safe_point: Ts) {
-        match self {
-            AnyEngine::Lsm(engine) => engine.set_gc_safe_point(safe_point),
-            AnyEngine::Mem(engine) => engine.set_gc_safe_point(safe_point),
-        }
+        each!(self, engine => engine.set_gc_safe_point(safe_point))
     }
 
     fn compact(&self, span: &Span) -> Result<()> {
-        match self {
-            AnyEngine::Lsm(engine) => engine.compact(span),
-            AnyEngine::Mem(engine) => engine.compact(span),
-        }
+        each!(self, engine => engine.compact(span))
     }
 
     fn collected(&self) -> Collected {
-        match self {
-            AnyEngine::Lsm(engine) => engine.collected(),
-            AnyEngine::Mem(engine) => engine.collected(),
-        }
+        each!(self, engine => engine.collected())
     }
 
     fn dirty_bytes(&self) -> u64 {
-        match self {
-            AnyEngine::Lsm(engine) => engine.dirty_bytes(),
-            AnyEngine::Mem(engine) => engine.dirty_bytes(),
-        }
+        each!(self, engine => engine.dirty_bytes())
     }
 
     fn end_background_work(&self) {
-        match self {
-            AnyEngine::Lsm(engine) => engine.end_background_work(),
-            AnyEngine::Mem(engine) => engine.end_background_work(),
-        }
+        each!(self, engine => engine.end_background_work())
     }
 }
 
@@ -160,17 +125,11 @@ impl Snapshot for AnySnapshot {
     type Iter = AnyIter;
 
     fn get(&self, space: Space, key: &[u8], mode: ReadMode) -> Result<Option<Value>> {
-        match self {
-            AnySnapshot::Lsm(snapshot) => snapshot.get(space, key, mode),
-            AnySnapshot::Mem(snapshot) => snapshot.get(space, key, mode),
-        }
+        each!(self, snapshot => snapshot.get(space, key, mode))
     }
 
     fn get_le_ts(&self, user_key: &[u8], ts: Ts, mode: ReadMode) -> Result<Option<(Ts, Value)>> {
-        match self {
-            AnySnapshot::Lsm(snapshot) => snapshot.get_le_ts(user_key, ts, mode),
-            AnySnapshot::Mem(snapshot) => snapshot.get_le_ts(user_key, ts, mode),
-        }
+        each!(self, snapshot => snapshot.get_le_ts(user_key, ts, mode))
     }
 
     fn iter(&self, space: Space, span: &Span, mode: ReadMode) -> Result<AnyIter> {
@@ -181,53 +140,32 @@ impl Snapshot for AnySnapshot {
     }
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
-        match self {
-            AnySnapshot::Lsm(snapshot) => snapshot.state(range),
-            AnySnapshot::Mem(snapshot) => snapshot.state(range),
-        }
+        each!(self, snapshot => snapshot.state(range))
     }
 }
 
 impl Iter for AnyIter {
     fn seek_ge(&mut self, key: &[u8]) -> Result<bool> {
-        match self {
-            AnyIter::Lsm(iter) => iter.seek_ge(key),
-            AnyIter::Mem(iter) => iter.seek_ge(key),
-        }
+        each!(self, iter => iter.seek_ge(key))
     }
 
     fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
-        match self {
-            AnyIter::Lsm(iter) => iter.seek_lt(key),
-            AnyIter::Mem(iter) => iter.seek_lt(key),
-        }
+        each!(self, iter => iter.seek_lt(key))
     }
 
     fn next(&mut self) -> Result<bool> {
-        match self {
-            AnyIter::Lsm(iter) => iter.next(),
-            AnyIter::Mem(iter) => iter.next(),
-        }
+        each!(self, iter => iter.next())
     }
 
     fn prev(&mut self) -> Result<bool> {
-        match self {
-            AnyIter::Lsm(iter) => iter.prev(),
-            AnyIter::Mem(iter) => iter.prev(),
-        }
+        each!(self, iter => iter.prev())
     }
 
     fn key(&self) -> &[u8] {
-        match self {
-            AnyIter::Lsm(iter) => iter.key(),
-            AnyIter::Mem(iter) => iter.key(),
-        }
+        each!(self, iter => iter.key())
     }
 
     fn value(&self) -> &[u8] {
-        match self {
-            AnyIter::Lsm(iter) => iter.value(),
-            AnyIter::Mem(iter) => iter.value(),
-        }
+        each!(self, iter => iter.value())
     }
 }
