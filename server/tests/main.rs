@@ -10,6 +10,7 @@ mod notify;
 mod older;
 mod past;
 mod plans;
+mod priority;
 mod process;
 mod reference;
 mod restore;

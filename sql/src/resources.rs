@@ -1,6 +1,6 @@
 //! Memory and threads that all statements of a node share.
 //!
-//! - `engine`: DataFusion's runtime and threads; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
+//! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
 //! - `memory`: the one pool; `columns`: what scans keep in it; `held`: rows that statements keep for later;
 //!   `spool`: those that go to a file when they are many.
 //! - `aside`: where work runs that may compute for long.
@@ -13,6 +13,7 @@ mod held;
 pub(crate) mod memory;
 mod push_down;
 mod spool;
+pub(crate) mod threads;
 
 pub use aside::Aside;
 pub use engine::Engine;

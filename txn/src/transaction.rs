@@ -402,6 +402,11 @@ impl Transaction {
         self.has_writes
     }
 
+    /// Whether it has written or locked rows, for which others may have to wait.
+    pub fn holds_rows(&self) -> bool {
+        self.has_writes || self.locks.iter().any(|lock| lock.require.is_some())
+    }
+
     /// Moves the write buffer to the range if it is over its budget. Call it between blocks of writes:
     /// `put`, `insert` and `delete` cannot wait. `lock` and `commit` do it by themselves.
     pub async fn spill_if_needed(&mut self) -> Result<()> {

@@ -1,10 +1,10 @@
-//! DataFusion as this node runs it: one memory pool, one spill directory and one set of threads for all
+//! DataFusion as this node runs it: one memory pool, one spill directory and two sets of threads for all
 //! queries.
 
-use super::aside::Aside;
 use super::error::from_df;
 use super::memory::QueryMemory;
 use super::push_down::PushDown;
+use super::threads::{Priority, ThreadSet};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
@@ -19,11 +19,9 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
 use datafusion::prelude::SessionConfig;
 use futures::StreamExt;
-use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::Runtime;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::JoinHandle;
 
@@ -44,9 +42,6 @@ const UNREAD: Duration = Duration::from_secs(1);
 /// Calls of the user's functions that queries may wait for at once: each holds a thread.
 const MOST_CALLS: usize = 8192;
 
-/// How long a query may go on that was told to end.
-const END: Duration = Duration::from_secs(10);
-
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
@@ -62,8 +57,8 @@ pub struct Engine {
     turns: Arc<Semaphore>,
     calls: Semaphore,
     /// Queries compute, and wait for the disk, on threads of their own: the network's stay free.
-    /// `None` once it has stopped.
-    threads: Mutex<Option<Runtime>>,
+    normal: ThreadSet,
+    low: ThreadSet,
 }
 
 /// Makes the planner of a session of DataFusion. The argument plans what runs inside a query more than once.
@@ -102,14 +97,6 @@ impl Engine {
             .build_arc()
             .map_err(from_df)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(cores)
-            .thread_name("query")
-            .max_blocking_threads(MOST_CALLS + cores)
-            .thread_stack_size(STACK)
-            .enable_time()
-            .build()
-            .map_err(|e| SqlError::internal(format!("could not start threads for queries: {e}")))?;
         let single = state(&runtime, 1, None, planner);
         let mut short = single.clone();
         short.config_mut().options_mut().optimizer.join_reordering = false;
@@ -121,7 +108,8 @@ impl Engine {
             parallel,
             turns,
             calls: Semaphore::new(MOST_CALLS),
-            threads: Mutex::new(Some(threads)),
+            normal: ThreadSet::new(Priority::Normal, cores, MOST_CALLS)?,
+            low: ThreadSet::new(Priority::Low, cores, MOST_CALLS)?,
         })
     }
 
@@ -149,10 +137,7 @@ impl Engine {
 
     /// Ends all queries, and comes back when their threads have left the store.
     pub(crate) async fn stop(&self) {
-        let Some(threads) = self.threads.lock().take() else { return };
-        let stopped = tokio::task::spawn_blocking(move || threads.shutdown_timeout(END));
-        // It has nothing to answer.
-        let _ = stopped.await;
+        tokio::join!(self.normal.stop(), self.low.stop());
     }
 
     /// To be kept while a thread of a query waits for a function.
@@ -164,7 +149,12 @@ impl Engine {
     }
 
     /// Starts a query.
-    pub(crate) fn start(&self, plan: Arc<dyn ExecutionPlan>, threads: Threads) -> Result<Batches> {
+    pub(crate) fn start(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        threads: Threads,
+        priority: Priority,
+    ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let context = self.session(threads).task_ctx();
         let turns = (threads == Threads::All).then(|| self.turns.clone());
@@ -190,7 +180,11 @@ impl Engine {
             }
             drop(turn);
         };
-        Ok(Batches { rows, task: self.spawn(run)? })
+        let task = match priority {
+            Priority::Normal => self.spawn(run)?,
+            Priority::Low => self.spawn_low(run)?,
+        };
+        Ok(Batches { rows, task })
     }
 
     /// Runs work that may compute for long on the threads of queries.
@@ -198,20 +192,16 @@ impl Engine {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<JoinHandle<T>> {
-        let threads = self.threads.lock();
-        let threads = threads.as_ref().ok_or_else(|| {
-            SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
-        })?;
-        Ok(threads.spawn(Aside::new(work)))
+        self.normal.spawn(work)
     }
-}
 
-impl Drop for Engine {
-    /// A runtime may not be dropped on another one's thread, but told to end.
-    fn drop(&mut self) {
-        if let Some(threads) = self.threads.get_mut().take() {
-            threads.shutdown_background();
-        }
+    /// The same below transactions, as are the tasks and threads that it starts. It should hold nothing for long that
+    /// a commit waits for.
+    pub(crate) fn spawn_low<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<JoinHandle<T>> {
+        self.low.spawn(work)
     }
 }
 

@@ -376,6 +376,11 @@ impl TxnHandle {
         self.catalog.changes().is_empty() && self.open.as_ref().is_none_or(|txn| !txn.has_writes())
     }
 
+    /// Whether it has locked or written rows, or has begun to write.
+    pub(crate) fn holds_locks(&self) -> bool {
+        self.locks.identity.assigned_xid().is_some() || self.open.as_ref().is_some_and(|txn| txn.holds_rows())
+    }
+
     /// Puts a new transaction in the place of this one, which is given back to be ended.
     pub(crate) fn begin_next(&mut self, node: &SqlNode, database: Oid) -> Result<TxnHandle> {
         let catalog = node.catalog.snapshot(database);

@@ -81,7 +81,7 @@ pub(crate) async fn explain(
     let mut execution = None;
     if options.analyze {
         let begun = Instant::now();
-        let mut batches = planned.start(engine)?;
+        let mut batches = planned.start(&env)?;
         while serving(batches.next(), &mut locks, cx).await?.is_some() {
             cx.cancel.check()?;
         }

@@ -93,7 +93,7 @@ async fn first_column(
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
     let planned = Planned::new(engine, &lowered.plan, lowerer.effort().threads()).await?;
-    let mut batches = planned.start(engine)?;
+    let mut batches = planned.start(env)?;
     let mut values = vec![];
     while let Some(batch) = batches.next().await? {
         env.cancel.check()?;

@@ -108,7 +108,7 @@ impl LockRows {
         let lowered = self.requery.lower(env.clone(), pins)?;
         let engine = &env.session.node.engine;
         let planned = Planned::new(engine, &lowered.plan, Threads::One).await?;
-        let mut batches = planned.start(engine)?;
+        let mut batches = planned.start(env)?;
         while let Some(batch) = batches.next().await? {
             if batch.num_rows() > 0 {
                 return read_row(&batch, &lowered.columns, 0).map(Some);

@@ -1,6 +1,7 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
 use super::apply::ApplyNode;
+use super::env::QueryEnv;
 use super::in_order::in_written_order;
 use super::recursive::RecursiveNode;
 use super::sort::without_large_heaps;
@@ -10,6 +11,7 @@ use crate::Result;
 use crate::resources::Engine;
 use crate::resources::engine::{Batches, Threads};
 use crate::resources::error::from_df;
+use crate::resources::threads::Priority;
 use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
@@ -20,6 +22,7 @@ use datafusion::logical_expr::{LogicalPlan, UserDefinedLogicalNode};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// A planned query.
 pub(crate) struct Planned {
@@ -39,8 +42,10 @@ impl Planned {
         Ok(Planned { plan: plan.map_err(from_df)?, threads })
     }
 
-    pub(super) fn start(&self, engine: &Engine) -> Result<Batches> {
-        engine.start(self.plan.clone(), self.threads)
+    pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
+        let is_urgent = self.threads == Threads::Short || env.session.holds_locks.load(Ordering::Relaxed);
+        let priority = if is_urgent { Priority::Normal } else { Priority::Low };
+        env.session.node.engine.start(self.plan.clone(), self.threads, priority)
     }
 
     /// The same for a client, who gets the rows before an error if the query is short.

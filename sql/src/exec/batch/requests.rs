@@ -12,6 +12,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use parking_lot::{Mutex, RwLock};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task;
 use txn::Key;
@@ -22,6 +23,8 @@ pub(super) struct SessionRequests {
     requests: mpsc::UnboundedSender<Request>,
     /// Whether calls of `nextval` are allowed: not in a read-only transaction.
     pub(super) writable: bool,
+    /// Others may wait for its transaction, so it does not give way to them.
+    pub(super) holds_locks: Arc<AtomicBool>,
     /// Members of families that the query was planned to read, and that the driver has not locked yet.
     pub(super) members: Arc<Mutex<Vec<TableUse>>>,
     /// The driver's task: it cannot wait for itself.
@@ -52,6 +55,7 @@ impl SessionRequests {
                 node,
                 requests,
                 writable,
+                holds_locks: Arc::default(),
                 members: Arc::default(),
                 driver: task::try_id(),
                 locked: Arc::default(),

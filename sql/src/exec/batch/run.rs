@@ -15,6 +15,7 @@ use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use txn::Access;
@@ -102,7 +103,7 @@ async fn open(
     let effort = lowerer.effort();
     let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };
     let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client()?;
-    let batches = planned.start(engine)?;
+    let batches = planned.start(&env)?;
     Ok(Running { batches, requests, columns: lowered.columns, batch: None, at: 0, sent: 0 })
 }
 
@@ -116,6 +117,7 @@ pub(super) fn environment(
     let view = cx.txn.view(cx.node).pinned();
     let writable = cx.txn.options().access != Access::ReadOnly;
     let (session, requests) = SessionRequests::new(cx.node.clone(), writable);
+    session.holds_locks.store(cx.txn.holds_locks(), Ordering::Relaxed);
     let (info, catalog) = (cx.info.clone(), plan.catalog.clone());
     let env = QueryEnv::new(info, catalog, view, cx.cancel.clone(), session, given, params.into());
     (env, requests)

@@ -60,6 +60,7 @@ impl Lowerer {
             return Ok(None);
         }
         self.effort.stay_single();
+        self.env.session.holds_locks.store(true, std::sync::atomic::Ordering::Relaxed);
         let mut ranges = vec![];
         query.from.iter().for_each(|item| collect(item, &mut ranges));
         let mut wanted = wanted_columns(query)?;
