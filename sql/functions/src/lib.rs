@@ -48,7 +48,7 @@ pub mod numeric;
 pub mod pattern;
 pub mod random;
 mod range;
-mod regexp;
+pub mod regexp;
 pub mod set;
 mod size;
 mod tablefunc;

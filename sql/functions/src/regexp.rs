@@ -66,11 +66,14 @@ impl Iterator for Matches<'_> {
             self.next = None;
             return None;
         };
-        let (start, end) = whole;
-        let step = if start == end { self.text[end..].chars().next().map(char::len_utf8) } else { Some(0) };
-        self.next = step.map(|step| end + step);
+        self.next = behind(self.text, whole);
         Some(Ok((whole, groups)))
     }
+}
+
+/// Where the search goes on after a match.
+fn behind(text: &str, (start, end): Span) -> Option<usize> {
+    if start == end { text[end..].chars().next().map(|c| end + c.len_utf8()) } else { Some(end) }
 }
 
 /// The byte place of a character counted from 1; the length for one behind the end.
@@ -210,13 +213,7 @@ fn like(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 pub(super) fn replace_with_options(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let letters = args.get(3).map(text).transpose()?.unwrap_or("");
-    if letters.starts_with(|c: char| c.is_ascii_digit()) {
-        return Err(invalid(format!("invalid regular expression option: \"{}\"", &letters[..1])).with_hint(
-            "If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.",
-        ));
-    }
-    let options = options(letters)?;
-    replace(args, 1, if options.global { 0 } else { 1 }, options.flags)
+    Replacer::new(text(&args[1])?, text(&args[2])?, letters)?.replaced(text(&args[0])?, 0)
 }
 
 /// `regexp_replace(text, pattern, replacement, start [, n [, flags]])`; n = 0 replaces every match.
@@ -224,24 +221,58 @@ fn replace_from(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let start = at_least(args, 3, 1, "start", 1)?;
     let n = at_least(args, 4, 0, "n", 1)?;
     let options = options(args.get(5).map(text).transpose()?.unwrap_or(""))?;
-    replace(args, start, n, options.flags)
+    let (value, regex) = (text(&args[0])?, Regex::compile(text(&args[1])?, options.flags)?);
+    let only = (n > 0).then_some(n);
+    Replacer { regex, replacement: text(&args[2])?, only, groups: vec![] }
+        .replaced(value, place(value, start))
 }
 
-fn replace(args: &[Datum], start: i32, n: i32, flags: Flags) -> Result<Datum> {
-    let (value, replacement) = (text(&args[0])?, text(&args[2])?);
-    let found = Matches::new(Regex::compile(text(&args[1])?, flags)?, value, place(value, start));
-    let skipped = usize::try_from(n - 1).unwrap_or(0);
-    let limit = if n == 0 { usize::MAX } else { 1 };
-    let mut out = String::new();
-    let mut from = 0;
-    for found in found.skip(skipped).take(limit) {
-        let ((start, end), groups) = found?;
-        out.push_str(&value[from..start]);
-        put_replacement(&mut out, replacement, value, &groups);
-        from = end;
+/// `regexp_replace` with one pattern and replacement, for any number of texts.
+pub struct Replacer<'a> {
+    regex: Arc<Regex>,
+    replacement: &'a str,
+    /// The match that is replaced, counted from 1; `None`: all.
+    only: Option<i32>,
+    groups: Groups,
+}
+
+impl<'a> Replacer<'a> {
+    /// Fails on a malformed pattern and on a letter that is no option.
+    pub fn new(pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
+        if letters.starts_with(|c: char| c.is_ascii_digit()) {
+            return Err(invalid(format!("invalid regular expression option: \"{}\"", &letters[..1])).with_hint(
+                "If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.",
+            ));
+        }
+        let Options { flags, global } = options(letters)?;
+        let regex = Regex::compile(pattern, flags)?;
+        Ok(Replacer { regex, replacement, only: (!global).then_some(1), groups: vec![] })
     }
-    out.push_str(&value[from..]);
-    Ok(Datum::text(out))
+
+    /// Appends `value` with the matches replaced that begin at byte `start` or later.
+    pub fn write(&mut self, value: &str, start: usize, out: &mut String) -> Result<()> {
+        let (mut next, mut written, mut count) = ((start <= value.len()).then_some(start), 0, 0);
+        while let Some(from) = next.filter(|_| self.only != Some(count))
+            && self.regex.find_into(value, from, &mut self.groups)?
+            && let Some(whole) = self.groups[0]
+        {
+            count += 1;
+            if self.only.is_none_or(|only| only == count) {
+                out.push_str(&value[written..whole.0]);
+                put_replacement(out, self.replacement, value, &self.groups);
+                written = whole.1;
+            }
+            next = behind(value, whole);
+        }
+        out.push_str(&value[written..]);
+        Ok(())
+    }
+
+    fn replaced(mut self, value: &str, start: usize) -> Result<Datum> {
+        let mut out = String::new();
+        self.write(value, start, &mut out)?;
+        Ok(Datum::text(out))
+    }
 }
 
 /// `\1` to `\9` are groups, `\&` the whole match, `\\` a backslash.

@@ -5,14 +5,17 @@
 //!    matches are preferred.
 //! 3. `matcher` finds where it ends and what its groups took, by POSIX's rule with PostgreSQL's extension: the whole
 //!    match as long (or, when its first quantifier is a lazy one, as short) as can be, then each part from the left.
+//!    `flat` does the same faster for patterns of a simple shape.
 //!
 //! Collation C: case and character classes know ASCII only.
 
+mod flat;
 mod matcher;
 mod parse;
 mod tree;
 
 use crate::{Result, SqlError, SqlState};
+use flat::Flat;
 use std::cell::RefCell;
 use std::sync::Arc;
 use tree::Node;
@@ -66,6 +69,7 @@ pub struct Regex {
     root: Node,
     /// Finds where a match begins; `None` when the crate cannot express the pattern.
     search: Option<fancy_regex::Regex>,
+    flat: Option<Flat>,
     groups: usize,
 }
 
@@ -111,7 +115,7 @@ impl Regex {
         if search.is_none() && root.has_back_reference() {
             return Err(SqlError::not_built("this regular expression with a back reference"));
         }
-        Ok(Regex { root, search, groups })
+        Ok(Regex { flat: Flat::new(&root), root, search, groups })
     }
 
     /// Whether any part of the text matches.
@@ -124,23 +128,38 @@ impl Regex {
 
     /// The first match that begins at `from` or later: the whole first, then each group.
     pub fn find_at(&self, text: &str, from: usize) -> Result<Option<Vec<Option<Span>>>> {
-        if self.root.has_back_reference() {
-            return self.find_by_crate(text, from);
+        let mut groups = vec![];
+        Ok(self.find_into(text, from, &mut groups)?.then_some(groups))
+    }
+
+    /// As `find_at`, into a list that serves many calls; whether there is a match.
+    pub fn find_into(&self, text: &str, from: usize, groups: &mut Vec<Option<Span>>) -> Result<bool> {
+        if self.flat.is_none() && self.root.has_back_reference() {
+            return Ok(self.find_by_crate(text, from)?.map(|found| *groups = found).is_some());
         }
         let starts: &mut dyn Iterator<Item = usize> = match &self.search {
+            _ if self.flat.as_ref().is_some_and(Flat::is_anchored) => &mut std::iter::once(from),
             Some(search) => {
                 let found = search.find_from_pos(text, from).map_err(too_complex)?;
-                let Some(found) = found else { return Ok(None) };
+                let Some(found) = found else { return Ok(false) };
                 &mut std::iter::once(found.start())
             }
             None => &mut (from..=text.len()).filter(|at| text.is_char_boundary(*at)),
         };
         for start in starts {
-            if let Some(groups) = matcher::run(&self.root, self.groups, text, start) {
-                return Ok(Some(groups));
+            if self.matches_at(text, start, groups) {
+                return Ok(true);
             }
         }
-        Ok(None)
+        Ok(false)
+    }
+
+    fn matches_at(&self, text: &str, start: usize, groups: &mut Vec<Option<Span>>) -> bool {
+        groups.clear();
+        groups.resize(self.groups + 1, None);
+        self.flat.as_ref().and_then(|flat| flat.run(text, start, groups)).unwrap_or_else(|| {
+            matcher::run(&self.root, self.groups, text, start).map(|found| *groups = found).is_some()
+        })
     }
 
     /// Back references need the groups while they match: the crate has them, with its own preference. Where the two
