@@ -68,7 +68,6 @@ pub(crate) fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> 
         | Oid::TEXT
         | Oid::VARCHAR
         | Oid::NAME
-        | Oid::CHAR
         | Oid::UNKNOWN
         | Oid::BYTEA
         | Oid::UUID => return Ok(KeyClass::Native),
@@ -101,10 +100,11 @@ pub(crate) fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> 
 }
 
 /// As `key_class`, for equality alone: values of one `char(n)` are padded alike, so equal ones have equal
-/// bytes, though their order is not that of the bytes.
+/// bytes, though their order is not that of the bytes. A `"char"` above 127 is held as its escape, `\200`.
 pub(crate) fn group_class(ty: TypeRef, catalog: &CatalogSnapshot) -> Result<KeyClass> {
     match ty.oid {
         Oid::BPCHAR if ty.typmod > 0 => Ok(KeyClass::Native),
+        Oid::CHAR => Ok(KeyClass::Native),
         oid => key_class(oid, catalog),
     }
 }

@@ -6,11 +6,11 @@
 //! | oid and reg* | UInt32 | yes |
 //! | date | Int32 (days since 2000-01-01) | yes |
 //! | time, timestamp, timestamptz | Int64 (microseconds) | yes |
-//! | text, varchar, name, "char", unknown | Utf8View | yes (collation C) |
+//! | text, varchar, name, unknown | Utf8View | yes (collation C) |
 //! | bytea | BinaryView | yes |
 //! | uuid | FixedSizeBinary(16) | yes |
 //! | float4/8 | Float32/64 | no: -0 and NaN |
-//! | bpchar, citext, json, xml | Utf8View | no |
+//! | bpchar, "char", citext, json, xml | Utf8View | no |
 //! | jsonb | BinaryView | no |
 //! | numeric, interval, timetz, arrays, rows, user types | BinaryView (`opaque`) | no |
 //!
