@@ -1,7 +1,9 @@
 //! Columns that compare as PostgreSQL compares: bytes in order, equal exactly for equal values.
 //!
-//! Where Arrow's own order is PostgreSQL's, the column itself is the key. For the rest the key is the
-//! store's key form (see `table::nested` and `storage::key`).
+//! Where Arrow's own order is PostgreSQL's, the column itself is the key. Floats and numerics have keys
+//! of their own (`number`). For the rest the key is the store's key form (see `table::nested` and `storage::key`).
+
+mod number;
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
@@ -10,12 +12,13 @@ use crate::resources::error::to_df;
 use crate::table::push_value;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
-use datafusion::arrow::array::BinaryViewBuilder;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::array::{ArrayRef, AsArray, BinaryViewBuilder};
+use datafusion::arrow::datatypes::{DataType, Float32Type, Float64Type, Int64Type};
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use number::{float_key, numeric_keys};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -37,6 +40,32 @@ struct KeyFunction {
 impl KeyFunction {
     fn new(ty: Oid) -> KeyFunction {
         KeyFunction { ty, signature: Signature::any(1, Volatility::Immutable) }
+    }
+
+    fn keys(&self, array: &ArrayRef) -> Result<ArrayRef> {
+        if let Some(floats) = array.as_primitive_opt::<Float64Type>() {
+            return Ok(Arc::new(floats.unary::<_, Int64Type>(float_key)));
+        }
+        if let Some(floats) = array.as_primitive_opt::<Float32Type>() {
+            return Ok(Arc::new(floats.unary::<_, Int64Type>(|value| float_key(value.into()))));
+        }
+        if self.ty == Oid::NUMERIC {
+            return numeric_keys(array);
+        }
+        let reader = ColumnReader::new(array, self.ty)?;
+        let mut builder = BinaryViewBuilder::with_capacity(array.len());
+        let mut key = vec![];
+        for row in 0..array.len() {
+            match reader.get(row)? {
+                Datum::Null => builder.append_null(),
+                value => {
+                    key.clear();
+                    push_value(&value, self.ty, &mut key)?;
+                    builder.append_value(&key);
+                }
+            }
+        }
+        Ok(Arc::new(builder.finish()))
     }
 }
 
@@ -64,25 +93,12 @@ impl ScalarUDFImpl for KeyFunction {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
-        Ok(DataType::BinaryView)
+        Ok(if matches!(self.ty, Oid::FLOAT4 | Oid::FLOAT8) { DataType::Int64 } else { DataType::BinaryView })
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         let arrays = ColumnarValue::values_to_arrays(&args.args)?;
         let [array] = &arrays[..] else { return Err(to_df(SqlError::internal("key of several columns"))) };
-        let reader = ColumnReader::new(array, self.ty).map_err(to_df)?;
-        let mut builder = BinaryViewBuilder::with_capacity(array.len());
-        let mut key = vec![];
-        for row in 0..array.len() {
-            match reader.get(row).map_err(to_df)? {
-                Datum::Null => builder.append_null(),
-                value => {
-                    key.clear();
-                    push_value(&value, self.ty, &mut key).map_err(to_df)?;
-                    builder.append_value(&key);
-                }
-            }
-        }
-        Ok(ColumnarValue::Array(Arc::new(builder.finish())))
+        self.keys(array).map(ColumnarValue::Array).map_err(to_df)
     }
 }
