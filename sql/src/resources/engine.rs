@@ -42,6 +42,12 @@ const UNREAD: Duration = Duration::from_secs(1);
 /// Calls of the user's functions that queries may wait for at once: each holds a thread.
 const MOST_CALLS: usize = 8192;
 
+/// One thread builds a join's hash table for all, up to so many rows divided by the threads that wait for it. Beyond,
+/// both sides are copied into partitions, which costs more than the wait while threads are few.
+const SHARED_TABLE_ROWS: usize = 4 << 20;
+/// Bytes of such a row: a key and a value.
+const NARROW_ROW: usize = 16;
+
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
@@ -244,6 +250,11 @@ fn state(
     options.optimizer.enable_join_dynamic_filter_pushdown = once;
     options.optimizer.enable_topk_dynamic_filter_pushdown = once;
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = once;
+    let tuning = &mut options.optimizer;
+    tuning.hash_join_single_partition_threshold_rows =
+        tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);
+    tuning.hash_join_single_partition_threshold =
+        tuning.hash_join_single_partition_threshold_rows * NARROW_ROW;
     // Joins keep the order that `lower::order` gave them.
     let mut rules = Optimizer::new().rules;
     rules.retain(|rule| rule.name() != "eliminate_cross_join");
