@@ -72,7 +72,7 @@ async fn aggregates_of_large_tables_read_kept_columns_on_all_threads() {
         assert_eq!(of_floats, of_integers, "{floats}");
     }
     // An aggregate that one thread computes reads the rows once, too.
-    for aggregate in ["sum(d)", "bool_and(ok)"] {
+    for aggregate in ["sum(d)", "array_agg(ok)"] {
         let again = format!("explain (analyze, costs off) select g, {aggregate} from m group by g");
         // Nothing is kept until the rows of a large INSERT have moved to their places, which happens behind its commit.
         let end = Instant::now() + PATIENCE;

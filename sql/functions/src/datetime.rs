@@ -13,6 +13,7 @@ mod overlap;
 mod zone;
 
 pub(super) use field::date_part_date;
+pub use field::{field_of_date, field_of_timestamp, truncate, truncate_in_zone};
 pub(super) use interval::{add_intervals, divide_interval, multiply_interval, subtract_intervals};
 pub(super) use overlap::overlaps_with_intervals;
 pub(super) use zone::{instant_of, time_pl_date, timetz_pl_date};

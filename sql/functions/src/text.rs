@@ -52,7 +52,7 @@ pub(super) fn bit_length(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum
 }
 
 /// Characters `start..start + length` counted from 1; positions before the text count.
-fn substring(value: &str, start: i32, length: Option<i32>) -> Result<&str> {
+pub fn substring(value: &str, start: i32, length: Option<i32>) -> Result<&str> {
     let start = i64::from(start);
     let end = match length {
         None => i64::MAX,

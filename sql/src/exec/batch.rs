@@ -4,7 +4,7 @@
 //! 1. `plan::BatchPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
 //!    values as constants.
 //! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
-//!    `scalar`, `key`, `aggregate` are our functions in that plan.
+//!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
@@ -27,6 +27,7 @@ mod decode;
 mod env;
 mod explain;
 mod functions;
+mod guarded;
 mod in_order;
 mod init_plan;
 mod key;

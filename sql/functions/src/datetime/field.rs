@@ -7,6 +7,7 @@ use sql_types::types::datetime::unit::Unit;
 use sql_types::types::datetime::{
     Civil, MICROS_PER_DAY, MICROS_PER_SECOND, calendar, civil_of_days, split_timestamp, zone,
 };
+use sql_types::types::numeric::units::Units;
 use sql_types::types::{Datum, Interval, Numeric};
 use sql_types::{Result, SqlError, SqlState};
 
@@ -44,6 +45,7 @@ const fn parts(whole: i64, scale: i32) -> Part {
     Part { whole: whole as i128, scale }
 }
 
+#[inline]
 fn time_part(unit: Unit, micros_of_day: i64) -> Option<Part> {
     let minute = micros_of_day % (60 * MICROS_PER_SECOND);
     Some(match unit {
@@ -77,6 +79,58 @@ fn date_part(unit: Unit, days: i64) -> Option<Part> {
         Unit::Julian => days + calendar::JULIAN_EPOCH,
         _ => return None,
     }))
+}
+
+impl Part {
+    #[inline]
+    fn units(self) -> Option<Units> {
+        Some(Units { count: self.whole.try_into().ok()?, scale: self.scale as u8 })
+    }
+}
+
+fn day_part(unit: Unit, days: i32) -> Option<Part> {
+    match unit {
+        Unit::Epoch => Some(whole((i64::from(days) + calendar::UNIX_EPOCH_DAYS) * 86_400)),
+        _ => date_part(unit, days.into()),
+    }
+}
+
+/// Of a finite timestamp, which is shown in `zone` if it has one. The Julian day has no fixed scale, and is none of these.
+#[inline]
+fn timestamp_part(unit: Unit, micros: i64, zone: Option<&jiff::tz::TimeZone>) -> Option<Part> {
+    match unit {
+        Unit::Julian => None,
+        Unit::Epoch => {
+            Some(Part { whole: i128::from(micros) + i128::from(calendar::UNIX_EPOCH_MICROS), scale: 6 })
+        }
+        _ => {
+            let east = zone.map(|zone| i64::from(zone::offset_at(zone, micros)));
+            let local = micros + east.unwrap_or(0) * MICROS_PER_SECOND;
+            time_part(unit, local.rem_euclid(MICROS_PER_DAY))
+                .or_else(|| date_part(unit, local.div_euclid(MICROS_PER_DAY)))
+                .or_else(|| zone_part(unit, east?))
+        }
+    }
+}
+
+fn zone_part(unit: Unit, east: i64) -> Option<Part> {
+    match unit {
+        Unit::Timezone => Some(whole(east)),
+        Unit::TimezoneHour => Some(whole(east / 3600)),
+        Unit::TimezoneMinute => Some(whole(east / 60 % 60)),
+        _ => None,
+    }
+}
+
+/// What `extract` answers for a finite date; `None` for a field that dates do not have.
+pub fn field_of_date(unit: Unit, days: i32) -> Option<Units> {
+    day_part(unit, days)?.units()
+}
+
+/// What `extract` answers for a finite timestamp, with or without a time zone; `None` if that is no short numeric.
+#[inline]
+pub fn field_of_timestamp(unit: Unit, micros: i64, zone: Option<&jiff::tz::TimeZone>) -> Option<Units> {
+    timestamp_part(unit, micros, zone)?.units()
 }
 
 fn interval_part(unit: Unit, value: Interval) -> Option<Part> {
@@ -153,40 +207,23 @@ fn part(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Option
             _ => Ok(None),
         };
     }
-    let zone_part = |east: i64| match unit {
-        Unit::Timezone => Some(whole(east)),
-        Unit::TimezoneHour => Some(whole(east / 3600)),
-        Unit::TimezoneMinute => Some(whole(east / 60 % 60)),
-        _ => None,
-    };
-    let local_part = |local: i64| {
-        time_part(unit, local.rem_euclid(MICROS_PER_DAY))
-            .or_else(|| date_part(unit, local.div_euclid(MICROS_PER_DAY)))
-    };
-    let epoch = |micros: i64| {
-        Some(Part { whole: i128::from(micros) + i128::from(calendar::UNIX_EPOCH_MICROS), scale: 6 })
-    };
     if let (Unit::Julian, Datum::Timestamp(micros)) = (unit, &args[1]) {
         let local = if source == Source::TimestampTz { to_local(cx, *micros) } else { *micros };
         return Ok(Some(PartValue::Julian(local)));
     }
     let found = match (&args[1], unit) {
-        (Datum::Date(days), Unit::Epoch) => {
-            Some(whole((i64::from(*days) + calendar::UNIX_EPOCH_DAYS) * 86_400))
-        }
-        (Datum::Date(days), _) => date_part(unit, (*days).into()),
+        (Datum::Date(days), _) => day_part(unit, *days),
         (Datum::Time(micros), Unit::Epoch) => Some(parts(*micros, 6)),
         (Datum::Time(micros), _) => time_part(unit, *micros),
         (Datum::TimeTz(value), Unit::Epoch) => {
             Some(parts(value.micros + i64::from(value.zone) * MICROS_PER_SECOND, 6))
         }
         (Datum::TimeTz(value), _) => {
-            time_part(unit, value.micros).or_else(|| zone_part(-i64::from(value.zone)))
+            time_part(unit, value.micros).or_else(|| zone_part(unit, -i64::from(value.zone)))
         }
-        (Datum::Timestamp(micros), Unit::Epoch) => epoch(*micros),
-        (Datum::Timestamp(micros), _) if source == Source::TimestampTz => local_part(to_local(cx, *micros))
-            .or_else(|| zone_part(zone::offset_at(&cx.fmt.time_zone, *micros).into())),
-        (Datum::Timestamp(micros), _) => local_part(*micros),
+        (Datum::Timestamp(micros), _) => {
+            timestamp_part(unit, *micros, (source == Source::TimestampTz).then_some(&cx.fmt.time_zone))
+        }
         (Datum::Interval(value), _) => interval_part(unit, *value),
         _ => None,
     };
@@ -271,10 +308,23 @@ pub(crate) fn date_part_date(cx: &KernelContext<'_>, args: &[Datum]) -> Result<D
 }
 
 /// A local time cut to a unit; `None` for a unit that does not cut.
-fn truncate(unit: Unit, local: i64) -> Option<i64> {
+#[inline]
+pub fn truncate(unit: Unit, local: i64) -> Option<i64> {
+    let cut = |size: i64| Some(local.div_euclid(size) * size);
+    match unit {
+        Unit::Microseconds => Some(local),
+        Unit::Milliseconds => cut(1000),
+        Unit::Second => cut(MICROS_PER_SECOND),
+        Unit::Minute => cut(60 * MICROS_PER_SECOND),
+        Unit::Hour => cut(3600 * MICROS_PER_SECOND),
+        Unit::Day => cut(MICROS_PER_DAY),
+        _ => truncate_by_calendar(unit, local),
+    }
+}
+
+fn truncate_by_calendar(unit: Unit, local: i64) -> Option<i64> {
     let c = split_timestamp(local);
     let start = |year: i64, month: i64| Civil { year, month, day: 1, ..Civil::default() }.timestamp();
-    let cut = |size: i64| Some(local.div_euclid(size) * size);
     let group = |size: i64| {
         let first = if c.year > 0 {
             (c.year + size - 1) / size * size - (size - 1)
@@ -284,12 +334,6 @@ fn truncate(unit: Unit, local: i64) -> Option<i64> {
         start(first, 1)
     };
     match unit {
-        Unit::Microseconds => Some(local),
-        Unit::Milliseconds => cut(1000),
-        Unit::Second => cut(MICROS_PER_SECOND),
-        Unit::Minute => cut(60 * MICROS_PER_SECOND),
-        Unit::Hour => cut(3600 * MICROS_PER_SECOND),
-        Unit::Day => cut(MICROS_PER_DAY),
         Unit::Week => {
             let days = local.div_euclid(MICROS_PER_DAY);
             (days - (calendar::day_of_week(days) + 6) % 7).checked_mul(MICROS_PER_DAY)
@@ -324,16 +368,17 @@ fn timestamp_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn truncate_instant(value: i64, unit: &Datum, zone: &jiff::tz::TimeZone) -> Result<Datum> {
-    let unit = trunc_unit(unit, Source::TimestampTz.name())?;
+    checked_timestamp(truncate_in_zone(trunc_unit(unit, Source::TimestampTz.name())?, value, zone))
+}
+
+/// A finite instant cut to a unit of the local time in `zone`.
+pub fn truncate_in_zone(unit: Unit, value: i64, zone: &jiff::tz::TimeZone) -> Option<i64> {
     let local = zone::to_local(zone, value);
-    let cut = truncate(unit, local).ok_or_else(|| out_of_range("timestamp"))?;
+    let cut = truncate(unit, local)?;
     let below_day =
         matches!(unit, Unit::Microseconds | Unit::Milliseconds | Unit::Second | Unit::Minute | Unit::Hour);
     // Below a day the offset stays; a day or more takes the offset of its start.
-    if below_day {
-        return checked_timestamp(Some(cut - (local - value)));
-    }
-    checked_timestamp(zone::to_utc(zone, cut))
+    if below_day { Some(cut - (local - value)) } else { zone::to_utc(zone, cut) }
 }
 
 fn timestamptz_trunc(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {

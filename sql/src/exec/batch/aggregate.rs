@@ -2,7 +2,8 @@
 //!
 //! - here: any kernel, a row at a time, with DISTINCT and ORDER BY inside the call. Its states stay in
 //!   memory and in one partition.
-//! - `numeric`, `float`: sums, averages, least and greatest values over columns, in any number of partitions.
+//! - `numeric`, `float`: sums, least and greatest values, and moments of floats, over columns, in any number of
+//!   partitions.
 //!   `first`: carries a group's value along its key.
 //!   `one`: the same accumulators without GROUP BY.
 //! - `user`: the kernel of an aggregate that CREATE AGGREGATE has made.

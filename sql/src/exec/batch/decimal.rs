@@ -3,7 +3,6 @@
 //! A short value lies inside its view, without a buffer: from the low bits on, length 12 (32 bits), tag
 //! 21 (8), scale (8), zeros (16), units (64). Two values of one scale differ in nothing but the units.
 
-use crate::resources::error::from_df;
 use crate::types::numeric::units::{POWERS, Units};
 use crate::types::{Datum, Numeric, opaque};
 use crate::{Result, SqlError};
@@ -71,8 +70,9 @@ pub(crate) fn compare_units(a: Units, b: Units) -> Ordering {
 }
 
 /// The count of a value at a scale that is not smaller than its own.
-pub(crate) fn rescaled(units: Units, scale: u8) -> i128 {
-    i128::from(units.count) * POWERS[usize::from(scale - units.scale)]
+fn rescaled(units: Units, scale: u8) -> i128 {
+    // 63 bits times 60.
+    i128::from(units.count).wrapping_mul(POWERS[usize::from(scale - units.scale)])
 }
 
 /// Builds a column of numerics.
@@ -117,7 +117,10 @@ impl NumericBuilder {
             true => vec![],
             false => vec![Buffer::from_vec(self.long)],
         };
-        let array = BinaryViewArray::try_new(self.views.into(), buffers, nulls);
-        Ok(Arc::new(array.map_err(|e| from_df(e.into()))?))
+        if nulls.as_ref().is_some_and(|nulls| nulls.len() != self.views.len()) {
+            return Err(SqlError::internal("nulls of other rows in a column of numeric"));
+        }
+        // SAFETY: every view was made above: it holds its bytes, or names some of `long`, the only buffer.
+        Ok(Arc::new(unsafe { BinaryViewArray::new_unchecked(self.views.into(), buffers, nulls) }))
     }
 }

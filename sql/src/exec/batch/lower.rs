@@ -1,7 +1,7 @@
 //! From the typed tree to a plan of DataFusion: columns named by id, every cast explicit.
 //!
-//! - `expr`: scalar expressions. `from`: FROM and WHERE; `family`: partitions; `lateral`: items that read others. `group`: aggregates
-//!   and GROUP BY.
+//! - `expr`: scalar expressions; `columnwise`: those of them that can fail. `from`: FROM and WHERE; `family`: partitions; `lateral`: items that read others. `group`: aggregates
+//!   and GROUP BY; `simpler_groups`: the same answers from less work for each row.
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `effort`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
@@ -11,6 +11,7 @@
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
 //! `FIRST_MADE`, and stands in the expression where the call stood.
 
+mod columnwise;
 mod effects;
 mod effort;
 mod expr;
@@ -26,6 +27,7 @@ mod nullable;
 mod order;
 mod sample;
 mod set;
+mod simpler_groups;
 mod subquery;
 mod unnest;
 mod virtual_table;
@@ -67,6 +69,8 @@ pub(super) struct ScopeColumn {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scope {
     columns: FxHashMap<(FromIndex, i16), ScopeColumn>,
+    /// The columns are aggregates of all rows: planning an expression over them costs more than computing it.
+    is_one_row: bool,
 }
 
 impl Scope {
@@ -188,13 +192,14 @@ impl Lowerer {
         let is_seen = self.order_is_seen;
         self.order_is_seen = input_order::counts(&query, is_seen);
         self.ctes(&query)?;
+        let means: Vec<bool> = query.targets.iter().map(|t| simpler_groups::is_split_mean(&t.expr)).collect();
         let mut rel = match query.set_op.take() {
             Some(set_op) => self.set_operation(*set_op)?,
             None => self.grouped_rows(&mut query, pins)?,
         };
         self.order_is_seen = is_seen;
         rel = self.windows(rel, &mut query)?;
-        self.output(rel, query, marked)
+        self.output(rel, query, marked, &means)
     }
 
     /// Puts constants for the client's parameters, and the sides' columns for those of joins.
@@ -253,8 +258,14 @@ impl Lowerer {
         Cte::Shared(SharedPlan::new(lowered.plan, self.env.clone(), around.collect()), lowered.columns)
     }
 
-    /// Select list, DISTINCT, ORDER BY, LIMIT.
-    fn output(&mut self, mut rel: Rel, query: Query, marked: Option<Marked>) -> Result<Lowered> {
+    /// Select list, DISTINCT, ORDER BY, LIMIT. `means`: which targets divide a sum by its count.
+    fn output(
+        &mut self,
+        mut rel: Rel,
+        query: Query,
+        marked: Option<Marked>,
+        means: &[bool],
+    ) -> Result<Lowered> {
         let mut exprs: Vec<Expr> = query.targets.iter().map(|t| t.expr.clone()).collect();
         let visible: Vec<usize> = (0..exprs.len()).filter(|i| !query.targets[*i].junk).collect();
         let mut prints = exprs.iter().map(rewrite::fingerprint).collect::<Result<Vec<_>>>()?;
@@ -274,7 +285,7 @@ impl Lowerer {
             Distinct::No | Distinct::All => None,
         };
         let sorted: Vec<usize> = order.iter().map(|(at, _)| *at).collect();
-        let outputs = self.outputs(&query, &mut exprs, &visible, &sorted)?;
+        let outputs = self.outputs(&query, &mut exprs, &visible, &sorted, means)?;
         let requery = marked.as_ref().map(|marked| self.requery(marked, &exprs));
         rel = self.subqueries(rel, &mut exprs)?;
         rel = self.set_calls(rel, &mut exprs)?;

@@ -51,6 +51,12 @@ struct Memo {
 /// Most answers that an expression keeps.
 const MEMO: usize = 10_000;
 
+/// A number that no other function of a plan has.
+pub(super) fn next_id() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
 /// Wraps an expression over arguments of the types `args`.
 pub(super) fn row_function(
     compiled: Compiled,
@@ -59,8 +65,7 @@ pub(super) fn row_function(
     volatile: bool,
     env: &Arc<QueryEnv>,
 ) -> ScalarUDF {
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    let id = NEXT.fetch_add(1, Ordering::Relaxed);
+    let id = next_id();
     // An expression without columns must not be computed while planning: its error may never be due.
     let volatility = if volatile || args.is_empty() { Volatility::Volatile } else { Volatility::Immutable };
     let signature = match args.len() {

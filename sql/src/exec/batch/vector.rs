@@ -1,56 +1,46 @@
 //! Functions over whole columns, for those that analytical queries call most.
 //!
-//! The scalar kernels (`kernels`) define what a function answers; a form here gives the same answer for
-//! every row, which the tests compare. A function is found by PostgreSQL's internal name, so one line
+//! The scalar kernels (`kernels`) define what a function answers. A form here gives the same answer for every row,
+//! which the tests compare, or none: a batch with a row that fails, or with arguments that the form is not made for,
+//! goes to the scalar kernel, so errors have one home. A function is found by PostgreSQL's internal name, so one line
 //! serves every signature. What has no line runs a row at a time (`scalar`).
+//!
+//! - `input`: arguments, and the loops over them.
+//! - The families: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`.
 
 mod datetime;
 mod float;
+mod input;
+mod integer;
 mod numeric;
+mod pattern;
 #[cfg(test)]
 mod tests;
 mod text;
 
-use super::column::arrow_type;
-use crate::registry::Registry;
+use super::column::{ColumnBuilder, ColumnReader, arrow_type};
+use super::env::QueryEnv;
+use crate::kernels::{self, ScalarFn};
+use crate::registry::{ProcRow, Registry};
 use crate::resources::error::to_df;
+use crate::types::Datum;
 use crate::{Oid, Result};
-use datafusion::arrow::array::{Array, ArrayRef};
-use datafusion::arrow::buffer::NullBuffer;
+use datafusion::arrow::array::{ArrayRef, new_null_array};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::scalar::ScalarValue;
+use input::{Arg, Input};
 use rustc_hash::FxHashMap;
 use std::hash::{Hash, Hasher};
-use std::sync::OnceLock;
+use std::sync::{Arc, LazyLock};
 
-/// Computes a strict function for `rows` rows.
-type VectorFn = fn(args: &[Arg], rows: usize) -> Result<ArrayRef>;
+/// Computes a strict function. `None`: this batch is for the scalar kernel.
+type VectorFn = fn(&Input<'_>) -> Option<ArrayRef>;
 
-/// An argument: a column, or an array of one value that stands for all rows.
-pub(super) struct Arg {
-    pub(super) array: ArrayRef,
-    pub(super) constant: bool,
-}
-
-impl Arg {
-    fn row(&self, row: usize) -> usize {
-        if self.constant { 0 } else { row }
-    }
-}
-
-/// Rows for which an argument is null, as the result's nulls.
-fn nulls_of(args: &[Arg], rows: usize) -> Option<NullBuffer> {
-    let of = |arg: &Arg| match (arg.constant, arg.array.logical_nulls()) {
-        (_, None) => None,
-        (false, nulls) => nulls,
-        (true, Some(nulls)) => nulls.is_null(0).then(|| NullBuffer::new_null(rows)),
-    };
-    args.iter().map(of).reduce(|a, b| NullBuffer::union(a.as_ref(), b.as_ref())).flatten()
-}
+type Line = (&'static str, VectorFn);
 
 /// Whether a row can end in an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,84 +49,112 @@ pub(super) enum Failure {
     Possible,
 }
 
-type Line = (&'static str, VectorFn);
+const TABLES: &[(Failure, &[Line])] = &[
+    (Failure::Never, integer::SAFE),
+    (Failure::Possible, integer::FALLIBLE),
+    (Failure::Never, float::SAFE),
+    (Failure::Possible, float::FALLIBLE),
+    (Failure::Never, numeric::SAFE),
+    (Failure::Possible, numeric::FALLIBLE),
+    (Failure::Never, datetime::SAFE),
+    (Failure::Possible, datetime::FALLIBLE),
+    (Failure::Never, text::SAFE),
+    (Failure::Possible, text::FALLIBLE),
+    (Failure::Never, pattern::SAFE),
+    (Failure::Possible, pattern::FALLIBLE),
+];
 
 /// The form of a function for columns, if there is one.
 pub(super) fn find(function: Oid) -> Option<&'static Vector> {
-    static VECTORS: OnceLock<FxHashMap<Oid, Vector>> = OnceLock::new();
-    let vectors = VECTORS.get_or_init(|| {
-        let lines: FxHashMap<&str, VectorFn> = [numeric::TABLE, float::TABLE, datetime::TABLE, text::TABLE]
-            .into_iter()
-            .flatten()
-            .copied()
-            .collect();
-        let found = Registry::get().procs().iter().filter_map(|row| {
-            let run = *lines.get(row.src)?;
-            Some((row.oid, Vector { function: row.oid, name: row.src, returns: row.ret, run }))
+    static VECTORS: LazyLock<FxHashMap<Oid, Vector>> = LazyLock::new(|| {
+        let lines = TABLES
+            .iter()
+            .flat_map(|(failure, table)| table.iter().map(move |(name, run)| (*name, (*failure, *run))));
+        let found = kernels::by_oid(lines).filter_map(|(oid, (failure, run))| {
+            let row = Registry::get().proc(oid).filter(|row| row.strict)?;
+            Some((oid, Vector { row, failure, run, scalar: kernels::scalar(oid)? }))
         });
         found.collect()
     });
-    vectors.get(&function)
-}
-
-/// The cast of an integer type to numeric.
-pub(super) fn integer_to_numeric(ty: Oid) -> Option<ScalarUDF> {
-    let casts = Registry::get().procs_named("numeric");
-    let cast = casts.iter().find(|row| *row.args == [ty])?;
-    find(cast.oid).map(Vector::function)
+    VECTORS.get(&function)
 }
 
 /// The operator that a function of a plan computes, for EXPLAIN.
 pub(super) fn operator_of(function: &ScalarUDF) -> Option<&'static str> {
     let call = function.inner().downcast_ref::<VectorCall>()?;
-    Registry::get().operators().iter().find(|o| o.function == call.vector.function).map(|o| o.name)
+    Registry::get().operators().iter().find(|o| o.function == call.vector.row.oid).map(|o| o.name)
 }
 
 pub(super) struct Vector {
-    function: Oid,
-    name: &'static str,
-    returns: Oid,
+    row: &'static ProcRow,
+    pub(super) failure: Failure,
     run: VectorFn,
+    scalar: ScalarFn,
 }
 
 impl Vector {
-    /// Arithmetic may overflow, comparisons never fail.
-    pub(super) fn failure(&self) -> Failure {
-        match self.name {
-            "numeric_mul" | "numeric_add" | "numeric_sub" => Failure::Possible,
-            name if float::ARITHMETIC.contains(&name) => Failure::Possible,
-            _ => Failure::Never,
-        }
-    }
-
-    /// Whether the form is for that many arguments.
-    pub(super) fn takes(&self, args: usize) -> bool {
-        Registry::get().proc(self.function).is_some_and(|row| row.args.len() == args)
+    /// Whether the form is for columns of these types.
+    pub(super) fn fits(&self, args: impl Iterator<Item = Oid>, returns: Oid) -> bool {
+        args.map(arrow_type).eq(self.row.args.iter().copied().map(arrow_type))
+            && arrow_type(returns) == arrow_type(self.row.ret)
     }
 
     /// The function in a plan of DataFusion.
-    pub(super) fn function(&'static self) -> ScalarUDF {
-        ScalarUDF::new_from_impl(VectorCall {
-            vector: self,
-            signature: Signature::variadic_any(Volatility::Immutable),
-        })
+    pub(super) fn function(&'static self, env: &Arc<QueryEnv>) -> ScalarUDF {
+        let signature = Signature::variadic_any(Volatility::Immutable);
+        ScalarUDF::new_from_impl(VectorCall { vector: self, env: env.clone(), signature })
     }
 }
 
 struct VectorCall {
     vector: &'static Vector,
+    env: Arc<QueryEnv>,
     signature: Signature,
+}
+
+impl VectorCall {
+    fn columns(&self, args: &[Arg], rows: usize) -> Result<ArrayRef> {
+        if rows == 0 || args.iter().any(|arg| arg.array.null_count() == arg.array.len()) {
+            return Ok(new_null_array(&arrow_type(self.vector.row.ret), rows));
+        }
+        let zone = &self.env.eval(&[]).call.fmt.time_zone;
+        match (self.vector.run)(&Input::new(args, rows, zone, &self.env.cancel)) {
+            Some(array) => Ok(array),
+            None => self.rows(args, rows),
+        }
+    }
+
+    fn rows(&self, args: &[Arg], rows: usize) -> Result<ArrayRef> {
+        let Vector { row: proc, scalar, .. } = self.vector;
+        let readers = args.iter().zip(&proc.args).map(|(arg, ty)| ColumnReader::new(&arg.array, *ty));
+        let readers = readers.collect::<Result<Vec<_>>>()?;
+        let call = self.env.eval(&[]).call;
+        let cx = call.kernel(&proc.args, proc.ret);
+        let mut values = vec![Datum::Null; args.len()];
+        let mut builder = ColumnBuilder::new(proc.ret, rows);
+        for row in 0..rows {
+            self.env.cancel.check()?;
+            for ((value, reader), arg) in values.iter_mut().zip(&readers).zip(args) {
+                *value = reader.get(arg.row(row))?;
+            }
+            match values.iter().any(Datum::is_null) {
+                true => builder.push(&Datum::Null)?,
+                false => builder.push(&scalar(&cx, &values)?)?,
+            }
+        }
+        Ok(builder.finish())
+    }
 }
 
 impl std::fmt::Debug for VectorCall {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.vector.name)
+        f.write_str(self.vector.row.src)
     }
 }
 
 impl PartialEq for VectorCall {
     fn eq(&self, other: &VectorCall) -> bool {
-        self.vector.function == other.vector.function
+        self.vector.row.oid == other.vector.row.oid
     }
 }
 
@@ -144,13 +162,13 @@ impl Eq for VectorCall {}
 
 impl Hash for VectorCall {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.vector.function.hash(state);
+        self.vector.row.oid.hash(state);
     }
 }
 
 impl ScalarUDFImpl for VectorCall {
     fn name(&self) -> &str {
-        self.vector.name
+        self.vector.row.src
     }
 
     fn signature(&self) -> &Signature {
@@ -158,7 +176,7 @@ impl ScalarUDFImpl for VectorCall {
     }
 
     fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
-        Ok(arrow_type(self.vector.returns))
+        Ok(arrow_type(self.vector.row.ret))
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
@@ -171,7 +189,7 @@ impl ScalarUDFImpl for VectorCall {
                 ColumnarValue::Scalar(value) => Arg { array: value.to_array()?, constant: true },
             });
         }
-        let array = (self.vector.run)(&columns, rows).map_err(to_df)?;
+        let array = self.columns(&columns, rows).map_err(to_df)?;
         Ok(match constant {
             true => ColumnarValue::Scalar(ScalarValue::try_from_array(&array, 0)?),
             false => ColumnarValue::Array(array),

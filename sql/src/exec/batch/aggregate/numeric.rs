@@ -1,27 +1,26 @@
-//! sum, avg, min and max of numeric over columns: integers as long as the values are short.
+//! sum, min and max of numeric, and sum of bigint, over columns: integers as long as the values are short.
 
-use super::one::{Grouped, OneGroup};
+use super::one::{Grouped, OneGroup, places};
+use crate::Result;
 use crate::exec::batch::decimal::{NumericBuilder, Numerics, compare_units, units};
 use crate::resources::error::to_df;
 use crate::types::Numeric;
 use crate::types::numeric::units::{POWERS, Units};
-use crate::{Result, SqlError};
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray, BooleanArray, Int64Array};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray};
 use datafusion::arrow::buffer::NullBuffer;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Int64Type};
+use datafusion::arrow::compute::nullif;
+use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result as DfResult;
-use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
+use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
 };
 use rustc_hash::FxHashMap;
 use std::cmp::Ordering;
-use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Kind {
     Sum,
-    Average,
     Min,
     Max,
 }
@@ -30,7 +29,6 @@ enum Kind {
 pub(in crate::exec::batch) fn numeric_aggregate(name: &str) -> Option<AggregateUDF> {
     let kind = match name {
         "sum" => Kind::Sum,
-        "avg" => Kind::Average,
         "min" => Kind::Min,
         "max" => Kind::Max,
         _ => return None,
@@ -49,7 +47,6 @@ impl AggregateUDFImpl for NumericAggregate {
     fn name(&self) -> &str {
         match self.kind {
             Kind::Sum => "numeric_sum",
-            Kind::Average => "numeric_avg",
             Kind::Min => "numeric_min",
             Kind::Max => "numeric_max",
         }
@@ -63,18 +60,9 @@ impl AggregateUDFImpl for NumericAggregate {
         Ok(DataType::BinaryView)
     }
 
-    fn state_fields(&self, args: StateFieldsArgs<'_>) -> DfResult<Vec<FieldRef>> {
-        let value = Arc::new(Field::new(format!("{}[value]", args.name), DataType::BinaryView, true));
-        let count = Arc::new(Field::new(format!("{}[count]", args.name), DataType::Int64, true));
-        Ok(match self.kind {
-            Kind::Sum | Kind::Average => vec![value, count],
-            Kind::Min | Kind::Max => vec![value],
-        })
-    }
-
     fn accumulator(&self, _: AccumulatorArgs<'_>) -> DfResult<Box<dyn Accumulator>> {
         Ok(match self.kind {
-            Kind::Sum | Kind::Average => Box::new(OneGroup::new(Sums::new(self.kind))),
+            Kind::Sum => Box::new(OneGroup::new(Sums::default())),
             Kind::Min | Kind::Max => Box::new(OneGroup::new(Extremes::new(self.kind))),
         })
     }
@@ -85,25 +73,28 @@ impl AggregateUDFImpl for NumericAggregate {
 
     fn create_groups_accumulator(&self, _: AccumulatorArgs<'_>) -> DfResult<Box<dyn GroupsAccumulator>> {
         Ok(match self.kind {
-            Kind::Sum | Kind::Average => Box::new(Sums::new(self.kind)),
+            Kind::Sum => Box::new(Sums::default()),
             Kind::Min | Kind::Max => Box::new(Extremes::new(self.kind)),
         })
     }
 }
 
-/// One group's sum in units, and how many values it has.
+/// One group's sum in units.
 #[derive(Clone, Copy, Default)]
 struct Sum {
     units: i128,
-    count: i64,
     scale: u8,
+    has_values: bool,
 }
 
 impl Sum {
     /// `false`: the sum would leave 128 bits, and is as it was.
     fn add(&mut self, value: Units) -> bool {
         let scale = self.scale.max(value.scale);
-        let to = |units: i128, from: u8| units.checked_mul(POWERS[usize::from(scale - from)]);
+        let to = |units: i128, from: u8| match units == 0 || from == scale {
+            true => Some(units),
+            false => units.checked_mul(POWERS[usize::from(scale - from)]),
+        };
         let both = to(self.units, self.scale).zip(to(i128::from(value.count), value.scale));
         let Some(units) = both.and_then(|(a, b)| a.checked_add(b)) else { return false };
         (self.units, self.scale) = (units, scale);
@@ -111,68 +102,68 @@ impl Sum {
     }
 }
 
+#[derive(Default)]
 struct Sums {
-    kind: Kind,
     groups: Vec<Sum>,
     /// What does not fit into units, by group; added at the end.
     rest: FxHashMap<usize, Numeric>,
 }
 
 impl Sums {
-    fn new(kind: Kind) -> Sums {
-        Sums { kind, groups: vec![], rest: FxHashMap::default() }
+    /// Adds a column of numerics or of bigints.
+    fn add(&mut self, array: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
+        let nulls = kept(array.nulls(), filter);
+        let counts = |row: &usize| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row));
+        let mut rows = (0..groups.len()).filter(counts);
+        if let Some(integers) = array.as_primitive_opt::<Int64Type>() {
+            return rows.try_for_each(|row| self.add_short(groups[row], whole(integers.value(row))));
+        }
+        let values = Numerics::new(array, false)?;
+        rows.try_for_each(|row| match units(values.view(row)) {
+            Some(value) => self.add_short(groups[row], value),
+            None => self.add_rest(groups[row], &values.get(row)?),
+        })
     }
 
-    /// Adds the values of a column; `counts` says how many values each row stands for.
-    fn add(
-        &mut self,
-        array: &ArrayRef,
-        group_indices: &[usize],
-        filter: Option<&BooleanArray>,
-        counts: Option<&Int64Array>,
-    ) -> Result<()> {
-        let values = Numerics::new(array, false)?;
-        let nulls = kept(array.nulls(), filter);
-        for (row, group) in group_indices.iter().enumerate() {
-            if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-                continue;
-            }
-            let sum = &mut self.groups[*group];
-            sum.count += counts.map_or(1, |counts| counts.value(row));
-            match units(values.view(row)) {
-                Some(value) if value.scale == sum.scale => match sum.units.checked_add(value.count.into()) {
-                    Some(units) => sum.units = units,
-                    None => self.add_rest(*group, &values.get(row)?)?,
-                },
-                Some(value) if sum.add(value) => {}
-                _ => self.add_rest(*group, &values.get(row)?)?,
-            }
+    #[inline]
+    fn add_short(&mut self, group: usize, value: Units) -> Result<()> {
+        let sum = &mut self.groups[group];
+        sum.has_values = true;
+        match sum.units.checked_add(value.count.into()) {
+            Some(units) if value.scale == sum.scale => sum.units = units,
+            _ if sum.add(value) => {}
+            _ => return self.add_rest(group, &Numeric::from_units(value.count.into(), value.scale)),
         }
         Ok(())
     }
 
     fn add_rest(&mut self, group: usize, value: &Numeric) -> Result<()> {
+        self.groups[group].has_values = true;
         let rest = self.rest.entry(group).or_insert_with(|| Numeric::zero(0));
         *rest = rest.add(value)?;
         Ok(())
     }
 
-    /// Takes groups out: their sums (null without a value) and counts.
-    fn take(&mut self, emit_to: EmitTo) -> Result<(Vec<Option<Numeric>>, Vec<i64>)> {
+    /// Takes groups out: their sums, null without a value.
+    fn take(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
         let taken = emit_to.take_needed(&mut self.groups);
-        let mut sums = Vec::with_capacity(taken.len());
+        let mut sums = NumericBuilder::with_capacity(taken.len());
         for (group, sum) in taken.iter().enumerate() {
-            let units = Numeric::from_units(sum.units, sum.scale);
-            let total = match self.rest.remove(&group) {
-                Some(rest) => units.add(&rest)?,
-                None => units,
-            };
-            sums.push((sum.count > 0).then_some(total));
+            let rest = if self.rest.is_empty() { None } else { self.rest.remove(&group) };
+            match (i64::try_from(sum.units), rest) {
+                (Ok(count), None) => sums.push_short(Units { count, scale: sum.scale }),
+                (Err(_), None) => sums.push(&Numeric::from_units(sum.units, sum.scale)),
+                (_, Some(rest)) => sums.push(&Numeric::from_units(sum.units, sum.scale).add(&rest)?),
+            }
         }
         let rest = std::mem::take(&mut self.rest);
         self.rest = rest.into_iter().map(|(group, value)| (group - taken.len(), value)).collect();
-        Ok((sums, taken.iter().map(|sum| sum.count).collect()))
+        sums.finish(Some(taken.iter().map(|sum| sum.has_values).collect()))
     }
+}
+
+fn whole(count: i64) -> Units {
+    Units { count, scale: 0 }
 }
 
 /// Nulls, and rows that a FILTER does not let through.
@@ -184,21 +175,24 @@ pub(super) fn kept(nulls: Option<&NullBuffer>, filter: Option<&BooleanArray>) ->
     NullBuffer::union(nulls, passed.as_ref())
 }
 
-fn column(values: Vec<Option<Numeric>>) -> Result<ArrayRef> {
-    let mut builder = NumericBuilder::with_capacity(values.len());
-    let nulls = NullBuffer::from_iter(values.iter().map(Option::is_some));
-    for value in &values {
-        match value {
-            Some(value) => builder.push(value),
-            None => builder.skip(),
-        }
-    }
-    builder.finish(Some(nulls))
-}
-
 impl Grouped for Sums {
     fn resize(&mut self, groups: usize) {
         self.groups.resize(groups.max(self.groups.len()), Sum::default());
+    }
+
+    fn update_only_group(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        let Some(integers) = values[0].as_primitive_opt::<Int64Type>() else {
+            return self.update_batch(values, &places(values), None, 1);
+        };
+        // 128 bits hold 2^64 values of 64 bits, and a sum of integers has no other scale.
+        let add = |sum: i128, value: i64| sum.wrapping_add(value.into());
+        let sum = &mut self.groups[0];
+        sum.has_values |= integers.null_count() < integers.len();
+        sum.units = match integers.null_count() {
+            0 => integers.values().iter().copied().fold(sum.units, add),
+            _ => integers.iter().flatten().fold(sum.units, add),
+        };
+        Ok(())
     }
 }
 
@@ -211,31 +205,19 @@ impl GroupsAccumulator for Sums {
         total_num_groups: usize,
     ) -> DfResult<()> {
         self.resize(total_num_groups);
-        self.add(&values[0], group_indices, opt_filter, None).map_err(to_df)
+        self.add(&values[0], group_indices, opt_filter).map_err(to_df)
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
-        let (mut sums, counts) = self.take(emit_to).map_err(to_df)?;
-        if self.kind == Kind::Average {
-            for (sum, count) in sums.iter_mut().zip(counts) {
-                if let Some(total) = sum {
-                    *total = total.div(&Numeric::from_i64(count)).map_err(to_df)?;
-                }
-            }
-        }
-        column(sums).map_err(to_df)
+        self.take(emit_to).map_err(to_df)
     }
 
     fn state(&mut self, emit_to: EmitTo) -> DfResult<Vec<ArrayRef>> {
-        let (sums, counts) = self.take(emit_to).map_err(to_df)?;
-        Ok(vec![column(sums).map_err(to_df)?, Arc::new(Int64Array::from(counts))])
+        Ok(vec![self.evaluate(emit_to)?])
     }
 
     fn merge_batch(&mut self, values: &[ArrayRef], group_indices: &[usize], total: usize) -> DfResult<()> {
-        self.resize(total);
-        let counts = values[1].as_primitive_opt::<Int64Type>();
-        let counts = counts.ok_or_else(|| to_df(SqlError::internal("state of a sum")))?;
-        self.add(&values[0], group_indices, None, Some(counts)).map_err(to_df)
+        self.update_batch(values, group_indices, None, total)
     }
 
     fn convert_to_state(
@@ -244,9 +226,10 @@ impl GroupsAccumulator for Sums {
         opt_filter: Option<&BooleanArray>,
     ) -> DfResult<Vec<ArrayRef>> {
         let column = masked(&values[0], opt_filter)?;
-        let counts = (0..column.len()).map(|row| i64::from(column.is_valid(row)));
-        let counts = Int64Array::from_iter_values(counts);
-        Ok(vec![column, Arc::new(counts)])
+        let Some(integers) = column.as_primitive_opt::<Int64Type>() else { return Ok(vec![column]) };
+        let mut sums = NumericBuilder::with_capacity(integers.len());
+        integers.values().iter().for_each(|value| sums.push_short(whole(*value)));
+        Ok(vec![sums.finish(integers.nulls().cloned()).map_err(to_df)?])
     }
 
     fn size(&self) -> usize {
@@ -257,12 +240,10 @@ impl GroupsAccumulator for Sums {
 
 /// The column with nulls for the rows that a filter does not let through.
 fn masked(array: &ArrayRef, filter: Option<&BooleanArray>) -> DfResult<ArrayRef> {
-    if filter.is_none() {
-        return Ok(array.clone());
-    }
-    let view = array.as_binary_view();
-    let nulls = kept(view.nulls(), filter);
-    Ok(Arc::new(BinaryViewArray::try_new(view.views().clone(), view.data_buffers().to_vec(), nulls)?))
+    Ok(match kept(None, filter) {
+        Some(passed) => nullif(array, &BooleanArray::from(!passed.inner()))?,
+        None => array.clone(),
+    })
 }
 
 /// The least or greatest value so far.
@@ -338,7 +319,15 @@ impl GroupsAccumulator for Extremes {
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
         let taken = emit_to.take_needed(&mut self.groups);
-        column(taken.into_iter().map(|value| value.map(Extreme::numeric)).collect()).map_err(to_df)
+        let mut values = NumericBuilder::with_capacity(taken.len());
+        for value in &taken {
+            match value {
+                Some(Extreme::Short(units)) => values.push_short(*units),
+                Some(Extreme::Long(value)) => values.push(value),
+                None => values.skip(),
+            }
+        }
+        values.finish(Some(taken.iter().map(Option::is_some).collect())).map_err(to_df)
     }
 
     fn state(&mut self, emit_to: EmitTo) -> DfResult<Vec<ArrayRef>> {

@@ -12,6 +12,11 @@ use std::fmt;
 pub(super) trait Grouped: GroupsAccumulator {
     /// Makes room for `groups` groups; new ones are empty.
     fn resize(&mut self, groups: usize);
+
+    /// Takes rows that all belong to group 0.
+    fn update_only_group(&mut self, values: &[ArrayRef]) -> DfResult<()> {
+        self.update_batch(values, &places(values), None, 1)
+    }
 }
 
 pub(super) struct OneGroup<G>(Mutex<G>);
@@ -29,7 +34,8 @@ impl<G> fmt::Debug for OneGroup<G> {
     }
 }
 
-fn places(arrays: &[ArrayRef]) -> Vec<usize> {
+/// Group 0 for each row.
+pub(super) fn places(arrays: &[ArrayRef]) -> Vec<usize> {
     vec![0; arrays.first().map_or(0, |array| array.len())]
 }
 
@@ -39,7 +45,7 @@ fn only(array: &ArrayRef) -> DfResult<ScalarValue> {
 
 impl<G: Grouped> Accumulator for OneGroup<G> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> DfResult<()> {
-        self.0.get_mut().update_batch(values, &places(values), None, 1)
+        self.0.get_mut().update_only_group(values)
     }
 
     fn evaluate(&mut self) -> DfResult<ScalarValue> {

@@ -68,6 +68,7 @@ impl Names {
                 let text = match &function[..] {
                     "first" => args.join(", "),
                     "count" if args == ["1"] => "count(*)".to_owned(),
+                    _ if call.is_distinct() => format!("{function}(DISTINCT {})", args.join(", ")),
                     _ => format!("{function}({})", args.join(", ")),
                 };
                 self.call(call.name(), text);

@@ -1,7 +1,10 @@
-//! Calls with effects in a select list run for the rows that come out, in their order.
+//! Calls with effects in a select list run for the rows that come out, in their order. So do the divisions of
+//! averages, where few of many groups come out.
 
+use super::input_order::ONE_BATCH;
 use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column};
 use crate::Result;
+use crate::exec::batch::unary::Work;
 use crate::ir::{Distinct, Expr, ExprKind, Query, rewrite};
 use crate::registry::{Registry, Volatility};
 use crate::resources::error::from_df;
@@ -37,18 +40,24 @@ impl Lowerer {
         found
     }
 
-    /// Takes the values with effects that are no sort keys out of `exprs`, and appends what they read.
+    /// Takes the values with effects, and the `means`, that are no sort keys out of `exprs`, and appends what they read.
     pub(super) fn outputs(
         &self,
         query: &Query,
         exprs: &mut Vec<Expr>,
         visible: &[usize],
         keys: &[usize],
+        means: &[bool],
     ) -> Result<Outputs> {
         let named = |e: &Expr| PlanColumn { name: self.name("o"), ty: e.ty };
         let may_wait = (!keys.is_empty() || query.limit.is_some())
             && matches!(query.distinct, Distinct::No)
             && !exprs.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. })));
+        let are_few = means.contains(&true)
+            && !query.group_by.is_empty()
+            && !keys.is_empty()
+            && !self.effort.is_short()
+            && self.most_rows(query)?.is_some_and(|most| most <= ONE_BATCH);
         let mut before: Vec<PlanColumn> = exprs.iter().map(named).collect();
         let (mut after, mut scope) = (vec![], Scope::default());
         for &at in visible {
@@ -56,7 +65,7 @@ impl Lowerer {
             if !may_wait
                 || has_guarded_subquery(&exprs[at])
                 || keys.contains(&at)
-                || !self.has_effects(&exprs[at])
+                || !(self.has_effects(&exprs[at]) || (are_few && means.get(at) == Some(&true)))
             {
                 after.push(self.made(&before[at].name, ty, &mut scope));
                 continue;
@@ -89,8 +98,14 @@ impl Lowerer {
         let rows = if after.iter().all(|e| matches!(e.kind, ExprKind::Column(_))) {
             rows.project(columns.iter().map(|c| column(&c.name))).map_err(from_df)?
         } else {
-            // Above the operator of sequences, several partitions would mix the rows.
-            self.effort.stay_single();
+            let rows = if after.iter().any(|e| self.has_effects(e)) {
+                // Above the operator of sequences, several partitions would mix the rows.
+                self.effort.stay_single();
+                rows
+            } else {
+                // DataFusion would move the divisions below the sort again.
+                self.unary(rows, Work::Barrier, vec![], vec![])?
+            };
             let rel = Rel { plan: rows.build().map_err(from_df)?, scope };
             self.project(rel, &after, &columns)?
         };

@@ -1,5 +1,5 @@
-//! Scalar expressions: native where DataFusion means the same, else the expression library's own
-//! evaluation as a function over the columns it reads.
+//! Scalar expressions: native where DataFusion means the same and nothing can fail, else `columnwise`, else the
+//! expression library's own evaluation as a function over the columns it reads.
 
 use super::{Lowerer, Scope};
 use crate::exec::batch::column::{arrow_type, scalar};
@@ -8,10 +8,10 @@ use crate::exec::batch::scalar::row_function;
 use crate::exec::batch::vector::{self, Failure};
 use crate::expr::compile;
 use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, rewrite};
-use crate::plan::order::{KeyClass, key_class};
-use crate::registry::{Registry, Volatility};
-use crate::types::Datum;
+use crate::plan::order::{KeyClass, group_class, key_class};
+use crate::registry::{OperatorRow, Registry, Volatility};
 use crate::types::datetime::MICROS_PER_DAY;
+use crate::types::{Datum, TypeRef, order};
 use crate::{Oid, Result};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::Case;
@@ -24,34 +24,18 @@ impl Lowerer {
         if let Some(native) = self.native(e, scope)? {
             return Ok(native);
         }
-        let columns = |e: &Expr| self.expr(e, scope).map(Some);
-        match self.over_columns(e, &columns, Failure::Possible)? {
+        match self.columnwise(e, scope)? {
             Some(expr) => Ok(expr),
             None => self.function(e, scope),
         }
     }
 
-    /// A call or CASE whose operands are computed column by column before it; `operand` may decline.
-    fn over_columns(
-        &self,
-        e: &Expr,
-        operand: &dyn Fn(&Expr) -> Result<Option<DfExpr>>,
-        allowed: Failure,
-    ) -> Result<Option<DfExpr>> {
-        let (function, args): (Oid, Vec<&Expr>) = match &e.kind {
-            ExprKind::Call { function, args, .. } => (*function, args.iter().collect()),
-            ExprKind::Cast { kind: CastKind::Function(function), arg, .. } => (*function, vec![arg]),
-            ExprKind::Case { operand: None, arms, otherwise } => {
-                return case(arms, otherwise.as_deref(), operand);
-            }
-            _ => return Ok(None),
-        };
-        let Some(vector) = vector::find(function).filter(|v| v.takes(args.len())) else { return Ok(None) };
-        if allowed == Failure::Never && vector.failure() == Failure::Possible {
-            return Ok(None);
+    /// An operand of an operator over columns, if it fails no more than `allowed`.
+    fn operand(&self, e: &Expr, scope: &Scope, allowed: Failure) -> Result<Option<DfExpr>> {
+        match allowed {
+            Failure::Never => self.native(e, scope),
+            Failure::Possible => self.expr(e, scope).map(Some),
         }
-        let args = args.into_iter().map(operand).collect::<Result<Option<Vec<_>>>>()?;
-        Ok(args.map(|args| vector.function().call(args)))
     }
 
     /// Operators that mean the same in DataFusion, over whole columns; none of them can end in an error.
@@ -59,12 +43,6 @@ impl Lowerer {
         Ok(match &e.kind {
             ExprKind::Column(column) => Some(DfExpr::Column(scope.get(*column)?.column.clone())),
             ExprKind::Const(value) => Some(DfExpr::Literal(scalar(value, e.ty.oid)?, None)),
-            ExprKind::Collate { arg } => self.native(arg, scope)?,
-            ExprKind::Cast { kind: CastKind::Relabel, arg, .. }
-                if arrow_type(arg.ty.oid) == arrow_type(e.ty.oid) =>
-            {
-                self.native(arg, scope)?
-            }
             ExprKind::And(items) | ExprKind::Or(items) => {
                 let mut all = vec![];
                 for item in items {
@@ -76,39 +54,116 @@ impl Lowerer {
                     _ => all.into_iter().reduce(DfExpr::or),
                 }
             }
-            ExprKind::Not(arg) => self.native(arg, scope)?.map(|arg| DfExpr::Not(Box::new(arg))),
-            ExprKind::IsNull { arg, negated } if !maybe_row(arg.ty.oid) => {
-                self.native(arg, scope)?.map(|arg| if *negated { arg.is_not_null() } else { arg.is_null() })
+            ExprKind::Case { operand: None, arms, otherwise } if !is_deep(e) => {
+                self.case(e.ty, arms, otherwise.as_deref(), scope, Failure::Never)?
             }
-            ExprKind::Call { operator, args, .. }
-                if let [left, right] = &args[..]
-                    && let Some(comparison) = self.comparison(*operator, left, right, scope)? =>
-            {
-                Some(comparison)
-            }
-            ExprKind::ArrayOp { operator, all: false, left, array, .. } => {
-                self.in_list(*operator, left, array, scope)?
-            }
-            _ => self.over_columns(e, &|e| self.native(e, scope), Failure::Never)?,
+            _ => self.operator(e, scope, Failure::Never)?,
         })
     }
 
-    /// `left IN (constants)`, for types that Arrow compares as PostgreSQL does.
-    fn in_list(&self, operator: Oid, left: &Expr, array: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
-        let Some(row) = Registry::get().operator(operator).filter(|row| row.name == "=") else {
+    /// An operator or call that computes all its operands, column by column.
+    pub(super) fn operator(&self, e: &Expr, scope: &Scope, allowed: Failure) -> Result<Option<DfExpr>> {
+        let operand = |e: &Expr| self.operand(e, scope, allowed);
+        Ok(match &e.kind {
+            ExprKind::Collate { arg } => operand(arg)?,
+            ExprKind::Cast { kind: CastKind::Relabel, arg, .. }
+                if arrow_type(arg.ty.oid) == arrow_type(e.ty.oid) =>
+            {
+                operand(arg)?
+            }
+            // With a modifier, a cast is more than its function.
+            ExprKind::Cast { kind: CastKind::Function(function), arg, .. } if e.ty.typmod < 0 => {
+                self.vector_call(e, *function, std::slice::from_ref(&**arg), scope, allowed)?
+            }
+            ExprKind::Not(arg) => operand(arg)?.map(|arg| DfExpr::Not(Box::new(arg))),
+            ExprKind::IsNull { arg, negated } if !maybe_row(arg.ty.oid) => {
+                operand(arg)?.map(|arg| if *negated { arg.is_not_null() } else { arg.is_null() })
+            }
+            ExprKind::Call { operator, args, .. }
+                if let [left, right] = &args[..]
+                    && let Some(comparison) = self.comparison(*operator, left, right, scope, allowed)? =>
+            {
+                Some(comparison)
+            }
+            ExprKind::Call { function, args, .. } => self.vector_call(e, *function, args, scope, allowed)?,
+            ExprKind::ArrayOp { operator, all: false, left, array, .. } => {
+                self.in_list(Registry::get().operator(*operator), left, array, scope, allowed)?
+            }
+            _ => None,
+        })
+    }
+
+    fn vector_call(
+        &self,
+        call: &Expr,
+        function: Oid,
+        args: &[Expr],
+        scope: &Scope,
+        allowed: Failure,
+    ) -> Result<Option<DfExpr>> {
+        let Some(vector) = vector::find(function) else { return Ok(None) };
+        let fails = allowed == Failure::Never && vector.failure == Failure::Possible;
+        if fails || !vector.fits(args.iter().map(|arg| arg.ty.oid), call.ty.oid) || is_deep(call) {
             return Ok(None);
-        };
+        }
+        let args = args.iter().map(|arg| self.operand(arg, scope, allowed));
+        Ok(args.collect::<Result<Option<Vec<_>>>>()?.map(|args| vector.function(&self.env).call(args)))
+    }
+
+    /// A searched CASE of type `ty`.
+    pub(super) fn case(
+        &self,
+        ty: TypeRef,
+        arms: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+        scope: &Scope,
+        allowed: Failure,
+    ) -> Result<Option<DfExpr>> {
+        let mut values = arms.iter().map(|(_, value)| value).chain(otherwise);
+        if values.any(|value| arrow_type(value.ty.oid) != arrow_type(ty.oid)) {
+            return Ok(None);
+        }
+        let operand = |e: &Expr| self.operand(e, scope, allowed).map(|e| e.map(Box::new));
+        let mut when_then = vec![];
+        for (condition, value) in arms {
+            let Some(arm) = operand(condition)?.zip(operand(value)?) else { return Ok(None) };
+            when_then.push(arm);
+        }
+        Ok(match otherwise.map(operand).transpose()? {
+            Some(None) => None,
+            otherwise => Some(DfExpr::Case(Case::new(None, when_then, otherwise.flatten()))),
+        })
+    }
+
+    /// `left IN (constants)`, for types whose values are equal where Arrow's are.
+    pub(super) fn in_list(
+        &self,
+        operator: Option<&OperatorRow>,
+        left: &Expr,
+        array: &Expr,
+        scope: &Scope,
+        allowed: Failure,
+    ) -> Result<Option<DfExpr>> {
+        let Some(row) = operator.filter(|row| row.name == "=") else { return Ok(None) };
         let ExprKind::Const(Datum::Array(list)) = &array.kind else { return Ok(None) };
-        let same = row.left == row.right && (row.left == left.ty.oid || text_like(row.left, left.ty.oid));
+        let widened = row.left != row.right && integer(row.left) && integer(row.right);
+        let same = (row.left == row.right || widened)
+            && (row.left == left.ty.oid || text_like(row.left, left.ty.oid));
         let width = padded_width(left);
-        let native = width.is_some() || key_class(row.left, &self.env.catalog) == Ok(KeyClass::Native);
+        let native =
+            width.is_some() || group_class(TypeRef::of(row.left), &self.env.catalog) == Ok(KeyClass::Native);
         if !same || !native || list.items.is_empty() {
             return Ok(None);
         }
-        let Some(left) = self.native(left, scope)? else { return Ok(None) };
+        let Some(left) = self.operand(left, scope, allowed)? else { return Ok(None) };
+        let (left, ty) = if widened { (cast(left, DataType::Int64), Oid::INT8) } else { (left, row.left) };
         let items = list.items.iter().map(|item| {
-            let item = width.map_or_else(|| item.clone(), |width| padded(item, width));
-            Ok(DfExpr::Literal(scalar(&item, row.left)?, None))
+            let item = match width {
+                Some(width) => padded(item, width),
+                None if widened => order::integer(item).map_or(Datum::Null, Datum::Int8),
+                None => item.clone(),
+            };
+            Ok(DfExpr::Literal(scalar(&item, ty)?, None))
         });
         Ok(Some(left.in_list(items.collect::<Result<_>>()?, false)))
     }
@@ -127,8 +182,15 @@ impl Lowerer {
         Ok(sides.filter(|_| matches!(op, Operator::Eq | Operator::NotEq)).map(|(l, r)| binary_expr(l, op, r)))
     }
 
-    /// A comparison of two columns or constants whose order Arrow knows, or that have keys.
-    fn comparison(&self, operator: Oid, left: &Expr, right: &Expr, scope: &Scope) -> Result<Option<DfExpr>> {
+    /// A comparison of two values whose order Arrow knows, or that have keys.
+    fn comparison(
+        &self,
+        operator: Oid,
+        left: &Expr,
+        right: &Expr,
+        scope: &Scope,
+        allowed: Failure,
+    ) -> Result<Option<DfExpr>> {
         let Some(row) = Registry::get().operator(operator) else { return Ok(None) };
         let op = match row.name {
             "=" => Operator::Eq,
@@ -145,8 +207,9 @@ impl Lowerer {
             return Ok(None);
         }
         let join = op == Operator::Eq && is_join(left, right);
+        let operand = |e: &Expr| self.operand(e, scope, allowed);
         if integer(row.left) && integer(row.right) {
-            let (Some(l), Some(r)) = (self.native(left, scope)?, self.native(right, scope)?) else {
+            let (Some(l), Some(r)) = (operand(left)?, operand(right)?) else {
                 return Ok(None);
             };
             if row.left == row.right {
@@ -158,7 +221,7 @@ impl Lowerer {
             && let Some(day) = midnight(right)
         {
             let day = DfExpr::Literal(scalar(&day, Oid::DATE)?, None);
-            return Ok(self.native(left, scope)?.map(|left| binary_expr(left, op, day)));
+            return Ok(operand(left)?.map(|left| binary_expr(left, op, day)));
         }
         if row.left != row.right {
             return Ok(None);
@@ -168,12 +231,16 @@ impl Lowerer {
         {
             return Ok(Some(comparison));
         }
-        match key_class(row.left, &self.env.catalog) {
+        let class = match op {
+            Operator::Eq | Operator::NotEq => group_class(TypeRef::of(row.left), &self.env.catalog),
+            _ => key_class(row.left, &self.env.catalog),
+        };
+        match class {
             Ok(KeyClass::Native) => {
                 let (l, r) = match join {
                     // Either side may be any expression: the join hashes it.
                     true => (self.expr(left, scope)?, self.expr(right, scope)?),
-                    false => match (self.native(left, scope)?, self.native(right, scope)?) {
+                    false => match (operand(left)?, operand(right)?) {
                         (Some(l), Some(r)) => (l, r),
                         _ => return Ok(None),
                     },
@@ -191,14 +258,7 @@ impl Lowerer {
 
     /// The whole tree as one function of the columns it reads.
     fn function(&self, e: &Expr, scope: &Scope) -> Result<DfExpr> {
-        let mut columns: Vec<ColumnRef> = vec![];
-        e.walk(&mut |e| {
-            if let ExprKind::Column(column) = &e.kind
-                && !columns.contains(column)
-            {
-                columns.push(*column);
-            }
-        });
+        let columns = columns_of(e);
         let compiled = compile(e, &|column| columns.iter().position(|c| *c == column))?;
         let mut args = vec![];
         let mut types = vec![];
@@ -210,6 +270,25 @@ impl Lowerer {
         let function = row_function(compiled, types, e.ty, is_volatile(e), &self.env);
         Ok(Arc::new(function).call(args))
     }
+}
+
+/// The columns that an expression reads, each once.
+pub(super) fn columns_of(e: &Expr) -> Vec<ColumnRef> {
+    let mut columns = vec![];
+    e.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind
+            && !columns.contains(column)
+        {
+            columns.push(*column);
+        }
+    });
+    columns
+}
+
+/// Whether an expression is too deep to be taken apart: DataFusion's passes recurse, some of them once more at each level.
+pub(super) fn is_deep(e: &Expr) -> bool {
+    const MOST_LEVELS: usize = 48;
+    e.size().0 > MOST_LEVELS
 }
 
 /// Whether every evaluation may give another value.
@@ -230,26 +309,6 @@ fn midnight(e: &Expr) -> Option<Datum> {
         }
         _ => None,
     }
-}
-
-fn case(
-    arms: &[(Expr, Expr)],
-    otherwise: Option<&Expr>,
-    operand: &dyn Fn(&Expr) -> Result<Option<DfExpr>>,
-) -> Result<Option<DfExpr>> {
-    let mut when_then = vec![];
-    for (condition, value) in arms {
-        let Some((condition, value)) = operand(condition)?.zip(operand(value)?) else { return Ok(None) };
-        when_then.push((Box::new(condition), Box::new(value)));
-    }
-    let otherwise = match otherwise {
-        Some(e) => match operand(e)? {
-            Some(e) => Some(Box::new(e)),
-            None => return Ok(None),
-        },
-        None => None,
-    };
-    Ok(Some(DfExpr::Case(Case::new(None, when_then, otherwise))))
 }
 
 /// The width of a `char(n)` column: its values are all padded to it.

@@ -1,6 +1,7 @@
 //! Aggregates, GROUP BY, HAVING and DISTINCT.
 
 use super::grouping_sets::grouping_value;
+use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
 use super::{Lowerer, Rel, Scope, column};
 use crate::exec::batch::aggregate::{
@@ -8,7 +9,6 @@ use crate::exec::batch::aggregate::{
 };
 use crate::exec::batch::key::key_expr;
 use crate::exec::batch::leaf::PlanColumn;
-use crate::exec::batch::vector;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
 use crate::plan::order::{KeyClass, group_class, key_class};
@@ -18,6 +18,8 @@ use crate::resources::error::from_df;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, kernels};
 use datafusion::arrow::datatypes::DataType;
+use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
+use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::functions_aggregate::sum::sum_udaf;
@@ -30,6 +32,7 @@ impl Lowerer {
     /// One row a group. What stands above reads grouping expressions and aggregates as columns.
     pub(super) fn group(&mut self, rel: Rel, query: &mut Query) -> Result<Rel> {
         let rel = self.grouped_set_calls(rel, query)?;
+        simplify(query, &self.env.catalog)?;
         let mut keys = query.group_by.clone();
         let mut calls: Vec<(Aggregate, TypeRef)> = vec![];
         let mut known: FxHashMap<String, usize> = FxHashMap::default();
@@ -99,12 +102,14 @@ impl Lowerer {
         let mut input = vec![];
         let mut group = vec![];
         let mut outputs = vec![];
-        let mut scope = Scope::default();
+        let mut scope = Scope { is_one_row: keys.is_empty(), ..Scope::default() };
         let mut made = Made::default();
         for key in keys {
             let name = self.name("g");
             input.push(self.expr(key, &rel.scope)?.alias(&name));
-            let new = match group_class(key.ty, &self.env.catalog)? {
+            let class =
+                if has_one_scale(key) { KeyClass::Native } else { group_class(key.ty, &self.env.catalog)? };
+            let new = match class {
                 KeyClass::Native => {
                     group.push(column(&name));
                     self.made(&name, key.ty, &mut scope)
@@ -150,6 +155,12 @@ impl Lowerer {
         if outputs.is_empty() && group.is_empty() {
             outputs.push(native(&count_udaf(), vec![lit(1i64)], false, None).alias(self.name("x")));
         }
+        // Distinct values of many rows are groups: all threads gather them, in files where memory does not do.
+        if let Some((value, count)) = distinct_count(&outputs).filter(|_| !self.effort.is_short()) {
+            let finer = group.iter().cloned().chain([value]);
+            builder = builder.aggregate(finer, Vec::<DfExpr>::new()).map_err(from_df)?;
+            outputs = vec![count];
+        }
         let plan = builder.aggregate(group, outputs).and_then(LogicalPlanBuilder::build).map_err(from_df)?;
         Ok((Rel { plan, scope }, made))
     }
@@ -179,8 +190,14 @@ impl Lowerer {
         let name = Registry::get().proc(call.function).map_or("", |p| p.name);
         let types: Vec<Oid> = placed.iter().map(|(_, ty)| *ty).collect();
         let mut exprs: Vec<DfExpr> = placed.into_iter().map(|(e, _)| e).collect();
+        if let ("count", true, [ty]) = (name, call.distinct, &types[..])
+            && key_class(*ty, &self.env.catalog).is_ok()
+        {
+            let keys = exprs.into_iter().map(|e| key_expr(e, *ty, &self.env)).collect::<Result<_>>()?;
+            return Ok(native(&count_udaf(), keys, true, filter));
+        }
         if let Some((function, exprs)) = self.native_call(name, call, &types, &exprs) {
-            return Ok(native(&function, exprs, call.distinct && name == "count", filter));
+            return Ok(native(&function, exprs, false, filter));
         }
         let kernel = kernel_of(call.function, &call.args, &self.env)?.map(Compute::Kernel);
         let compute = kernel.or_else(|| kernels::hypothetical(call.function).map(Compute::Hypothetical));
@@ -221,7 +238,7 @@ impl Lowerer {
         let is_native = |ty: &Oid| key_class(*ty, &self.env.catalog) == Ok(KeyClass::Native);
         match (name, types) {
             ("count", []) => Some((count_udaf(), vec![lit(1i64)])),
-            ("count", [ty]) if !call.distinct || is_native(ty) => Some((count_udaf(), exprs.to_vec())),
+            ("count", [_]) if !call.distinct => Some((count_udaf(), exprs.to_vec())),
             ("min" | "max", [ty]) if is_native(ty) && !matches!(*ty, Oid::BOOL | Oid::UUID) => {
                 let function = if name == "min" { min_udaf() } else { max_udaf() };
                 Some((function, exprs.to_vec()))
@@ -230,12 +247,14 @@ impl Lowerer {
             ("sum", [Oid::INT2 | Oid::INT4]) if !call.distinct => {
                 Some((sum_udaf(), exprs.iter().map(|e| cast(e.clone(), DataType::Int64)).collect()))
             }
-            // Integer sums that may leave 64 bits, and all averages, are numeric.
-            ("sum", [Oid::INT8]) | ("avg", [Oid::INT2 | Oid::INT4 | Oid::INT8]) if !call.distinct => {
-                let widened = vector::integer_to_numeric(types[0])?.call(exprs.to_vec());
-                Some((Arc::new(numeric_aggregate(name)?), vec![widened]))
+            ("bool_and" | "every", [Oid::BOOL]) => Some((bool_and_udaf(), exprs.to_vec())),
+            ("bool_or", [Oid::BOOL]) => Some((bool_or_udaf(), exprs.to_vec())),
+            ("bit_and", [Oid::INT2 | Oid::INT4 | Oid::INT8]) => Some((bit_and_udaf(), exprs.to_vec())),
+            ("bit_or", [Oid::INT2 | Oid::INT4 | Oid::INT8]) => Some((bit_or_udaf(), exprs.to_vec())),
+            ("bit_xor", [Oid::INT2 | Oid::INT4 | Oid::INT8]) if !call.distinct => {
+                Some((bit_xor_udaf(), exprs.to_vec()))
             }
-            (_, [Oid::NUMERIC]) if !call.distinct => {
+            ("sum", [Oid::INT8]) | (_, [Oid::NUMERIC]) if !call.distinct => {
                 Some((Arc::new(numeric_aggregate(name)?), exprs.to_vec()))
             }
             // The least of values is the least of distinct ones.
@@ -343,6 +362,16 @@ impl Lowerer {
     }
 }
 
+/// If the only output counts distinct values: these, and the output that counts them once each stands in one row.
+fn distinct_count(outputs: &[DfExpr]) -> Option<(DfExpr, DfExpr)> {
+    let [DfExpr::Alias(output)] = outputs else { return None };
+    let DfExpr::AggregateFunction(AggregateFunction { params, .. }) = &*output.expr else { return None };
+    let ([value], true, None) = (&params.args[..], params.distinct, &params.filter) else { return None };
+    let name = format!("{}d", output.name);
+    let count = native(&count_udaf(), vec![column(&name)], false, None).alias(&output.name);
+    Some((value.clone().alias(name), count))
+}
+
 /// Whether an output is the column of that name, under an alias or not.
 fn reads(e: &DfExpr, name: &str) -> bool {
     match e {
@@ -415,7 +444,10 @@ fn argument_exprs(call: &Aggregate) -> impl Iterator<Item = Expr> {
 }
 
 /// Everything that is computed after grouping.
-fn for_each_output(query: &mut Query, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+pub(super) fn for_each_output(
+    query: &mut Query,
+    visit: &mut dyn FnMut(&mut Expr) -> Result<()>,
+) -> Result<()> {
     let targets = query.targets.iter_mut().map(|t| &mut t.expr);
     let order = query.order_by.iter_mut().map(|k| &mut k.expr);
     let mut all: Vec<&mut Expr> = targets.chain(order).chain(&mut query.having).collect();

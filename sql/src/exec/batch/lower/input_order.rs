@@ -15,7 +15,7 @@ use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 
 /// Rows under a LIMIT that come in one batch, which no threads can share.
-const ONE_BATCH: usize = 1000;
+pub(super) const ONE_BATCH: usize = 1000;
 
 /// Whether the order of a query's FROM items counts. `is_seen`: that of its own rows does.
 pub(super) fn counts(query: &Query, is_seen: bool) -> bool {

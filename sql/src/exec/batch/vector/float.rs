@@ -1,88 +1,118 @@
-//! Arithmetic and comparison of floats, with PostgreSQL's overflow and its order: NaN equals NaN and is above
+//! Arithmetic, comparison and casts of floats, with PostgreSQL's overflow and its order: NaN equals NaN and is above
 //! everything, -0 equals 0.
 
-use super::{Arg, Line, nulls_of};
+use super::input::{Input, Lane};
+use super::{Line, VectorFn};
 use crate::kernels::float::{compute4, compute8};
-use crate::types::order::float_order;
-use crate::{Result, SqlError};
-use datafusion::arrow::array::{ArrayRef, ArrowPrimitiveType, AsArray, BooleanArray, PrimitiveArray};
-use datafusion::arrow::buffer::BooleanBuffer;
-use datafusion::arrow::datatypes::{Float32Type, Float64Type, Int16Type, Int32Type};
-use std::cmp::Ordering;
-use std::sync::Arc;
+use datafusion::arrow::array::ArrayRef;
 
-pub(super) const TABLE: &[Line] = &[
-    ("float8pl", |args, rows| arithmetic::<Float64Type>(args, rows, |a, b| compute8('+', a, b))),
-    ("float8mi", |args, rows| arithmetic::<Float64Type>(args, rows, |a, b| compute8('-', a, b))),
-    ("float8mul", |args, rows| arithmetic::<Float64Type>(args, rows, |a, b| compute8('*', a, b))),
-    ("float8div", |args, rows| arithmetic::<Float64Type>(args, rows, |a, b| compute8('/', a, b))),
-    ("float4pl", |args, rows| arithmetic::<Float32Type>(args, rows, |a, b| compute4('+', a, b))),
-    ("float4mi", |args, rows| arithmetic::<Float32Type>(args, rows, |a, b| compute4('-', a, b))),
-    ("float4mul", |args, rows| arithmetic::<Float32Type>(args, rows, |a, b| compute4('*', a, b))),
-    ("float4div", |args, rows| arithmetic::<Float32Type>(args, rows, |a, b| compute4('/', a, b))),
-    ("float8eq", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_eq)),
-    ("float8ne", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_ne)),
-    ("float8lt", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_lt)),
-    ("float8le", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_le)),
-    ("float8gt", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_gt)),
-    ("float8ge", |args, rows| comparison::<Float64Type>(args, rows, Ordering::is_ge)),
-    ("float4eq", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_eq)),
-    ("float4ne", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_ne)),
-    ("float4lt", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_lt)),
-    ("float4le", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_le)),
-    ("float4gt", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_gt)),
-    ("float4ge", |args, rows| comparison::<Float32Type>(args, rows, Ordering::is_ge)),
-    ("i2tod", widened::<Int16Type>),
-    ("i4tod", widened::<Int32Type>),
-    ("ftod", widened::<Float32Type>),
+pub(super) const SAFE: &[Line] = &[
+    ("float4eq", EQ),
+    ("float8eq", EQ),
+    ("float48eq", EQ),
+    ("float84eq", EQ),
+    ("float4ne", NE),
+    ("float8ne", NE),
+    ("float48ne", NE),
+    ("float84ne", NE),
+    ("float4lt", LT),
+    ("float8lt", LT),
+    ("float48lt", LT),
+    ("float84lt", LT),
+    ("float4le", LE),
+    ("float8le", LE),
+    ("float48le", LE),
+    ("float84le", LE),
+    ("float4gt", GT),
+    ("float8gt", GT),
+    ("float48gt", GT),
+    ("float84gt", GT),
+    ("float4ge", GE),
+    ("float8ge", GE),
+    ("float48ge", GE),
+    ("float84ge", GE),
+    ("i2tod", TO_DOUBLE),
+    ("i4tod", TO_DOUBLE),
+    ("i8tod", TO_DOUBLE),
+    ("ftod", TO_DOUBLE),
+    ("i2tof", TO_SINGLE),
+    ("i4tof", TO_SINGLE),
+    ("i8tof", TO_SINGLE),
+    ("float4um", |input| input.unary(0, |value: f32| Some(-value))),
+    ("float8um", |input| input.unary(0, |value: f64| Some(-value))),
+    ("float4abs", |input| input.unary(0, |value: f32| Some(value.abs()))),
+    ("float8abs", |input| input.unary(0, |value: f64| Some(value.abs()))),
+    ("dround", |input| input.unary(0, |value: f64| Some(value.round_ties_even()))),
+    ("dtrunc", |input| input.unary(0, |value: f64| Some(value.trunc()))),
+    ("dceil", |input| input.unary(0, |value: f64| Some(value.ceil()))),
+    ("dfloor", |input| input.unary(0, |value: f64| Some(value.floor()))),
 ];
 
-/// The functions that can end in an error.
-pub(super) const ARITHMETIC: [&str; 8] =
-    ["float8pl", "float8mi", "float8mul", "float8div", "float4pl", "float4mi", "float4mul", "float4div"];
+pub(super) const FALLIBLE: &[Line] = &[
+    ("float4pl", |input| single(input, '+', |a, b| a + b)),
+    ("float8pl", PL),
+    ("float48pl", PL),
+    ("float84pl", PL),
+    ("float4mi", |input| single(input, '-', |a, b| a - b)),
+    ("float8mi", MI),
+    ("float48mi", MI),
+    ("float84mi", MI),
+    ("float4mul", |input| single(input, '*', |a, b| a * b)),
+    ("float8mul", MUL),
+    ("float48mul", MUL),
+    ("float84mul", MUL),
+    ("float4div", |input| single(input, '/', |a, b| a / b)),
+    ("float8div", DIV),
+    ("float48div", DIV),
+    ("float84div", DIV),
+    ("dtoi2", to_integer::<i16>),
+    ("dtoi4", to_integer::<i32>),
+    ("dtoi8", to_integer::<i64>),
+    ("ftoi2", to_integer::<i16>),
+    ("ftoi4", to_integer::<i32>),
+    ("ftoi8", to_integer::<i64>),
+    ("dtof", |input| {
+        input.unary(0, |value: f64| Some(value as f32).filter(|to| to.is_normal() || value == 0.0))
+    }),
+    ("dsqrt", |input| input.unary(0, |value: f64| (value >= 0.0).then(|| value.sqrt()))),
+    ("dlog1", |input| input.unary(0, |value: f64| (value > 0.0).then(|| value.ln()))),
+    ("dlog10", |input| input.unary(0, |value: f64| (value > 0.0).then(|| value.log10()))),
+];
 
-fn column<T: ArrowPrimitiveType>(arg: &Arg) -> Result<&PrimitiveArray<T>> {
-    let column = arg.array.as_primitive_opt::<T>();
-    column.ok_or_else(|| SqlError::internal("floats of another Arrow type"))
+const EQ: VectorFn = |input| input.comparison(|a, b| is_equal(a, b));
+const NE: VectorFn = |input| input.comparison(|a, b| !is_equal(a, b));
+const LT: VectorFn = |input| input.comparison(|a, b| is_less(a, b));
+const LE: VectorFn = |input| input.comparison(|a, b| !is_less(b, a));
+const GT: VectorFn = |input| input.comparison(|a, b| is_less(b, a));
+const GE: VectorFn = |input| input.comparison(|a, b| !is_less(a, b));
+const PL: VectorFn = |input| double(input, '+', |a, b| a + b);
+const MI: VectorFn = |input| double(input, '-', |a, b| a - b);
+const MUL: VectorFn = |input| double(input, '*', |a, b| a * b);
+const DIV: VectorFn = |input| double(input, '/', |a, b| a / b);
+const TO_DOUBLE: VectorFn = |input| input.unary(0, Some::<f64>);
+const TO_SINGLE: VectorFn = |input| input.unary(0, Some::<f32>);
+
+fn is_equal(a: f64, b: f64) -> bool {
+    (a == b) | (a.is_nan() & b.is_nan())
 }
 
-fn two<T: ArrowPrimitiveType>(args: &[Arg]) -> Result<[(&Arg, &PrimitiveArray<T>); 2]> {
-    let [a, b] = args else { return Err(SqlError::internal("arguments of a float operator")) };
-    Ok([(a, column(a)?), (b, column(b)?)])
+fn is_less(a: f64, b: f64) -> bool {
+    (a < b) | (!a.is_nan() & b.is_nan())
 }
 
-fn arithmetic<T: ArrowPrimitiveType>(
-    args: &[Arg],
-    rows: usize,
-    compute: impl Fn(T::Native, T::Native) -> Result<T::Native>,
-) -> Result<ArrayRef> {
-    let [(a, left), (b, right)] = two::<T>(args)?;
-    let nulls = nulls_of(args, rows);
-    let mut out = Vec::with_capacity(rows);
-    for row in 0..rows {
-        out.push(match nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-            true => T::Native::default(),
-            false => compute(left.value(a.row(row)), right.value(b.row(row)))?,
-        });
-    }
-    Ok(Arc::new(PrimitiveArray::<T>::new(out.into(), nulls)))
+/// Only a result that is zero, tiny or no number can stand for an error.
+fn double(input: &Input<'_>, op: char, plain: impl Fn(f64, f64) -> f64) -> Option<ArrayRef> {
+    input.binary(|a, b| Some(plain(a, b)).filter(|v| v.is_normal()).or_else(|| compute8(op, a, b).ok()))
 }
 
-fn comparison<T: ArrowPrimitiveType<Native: Into<f64>>>(
-    args: &[Arg],
-    rows: usize,
-    test: impl Fn(Ordering) -> bool,
-) -> Result<ArrayRef> {
-    let [(a, left), (b, right)] = two::<T>(args)?;
-    let values = BooleanBuffer::collect_bool(rows, |row| {
-        test(float_order(left.value(a.row(row)).into(), right.value(b.row(row)).into()))
-    });
-    Ok(Arc::new(BooleanArray::new(values, nulls_of(args, rows))))
+fn single(input: &Input<'_>, op: char, plain: impl Fn(f32, f32) -> f32) -> Option<ArrayRef> {
+    input.binary(|a, b| Some(plain(a, b)).filter(|v| v.is_normal()).or_else(|| compute4(op, a, b).ok()))
 }
 
-fn widened<T: ArrowPrimitiveType<Native: Into<f64>>>(args: &[Arg], rows: usize) -> Result<ArrayRef> {
-    let [arg] = args else { return Err(SqlError::internal("arguments of a cast")) };
-    let from = column::<T>(arg)?;
-    let values = (0..rows).map(|row| from.value(arg.row(row)).into()).collect::<Vec<f64>>();
-    Ok(Arc::new(PrimitiveArray::<Float64Type>::new(values.into(), nulls_of(args, rows))))
+fn to_integer<T: Lane + TryFrom<i64>>(input: &Input<'_>) -> Option<ArrayRef> {
+    const END: f64 = -(i64::MIN as f64);
+    input.unary(0, |value: f64| {
+        let whole = Some(value.round_ties_even()).filter(|whole| (-END..END).contains(whole))?;
+        T::try_from(whole as i64).ok()
+    })
 }

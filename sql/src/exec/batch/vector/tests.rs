@@ -1,11 +1,13 @@
 //! The forms for columns answer what the scalar kernels answer.
 
-use super::{Arg, find};
+use super::find;
+use super::input::{Arg, Input};
+use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::exec::batch::column::{ColumnBuilder, ColumnReader};
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
-use crate::registry::Registry;
+use crate::registry::{ProcRow, Registry};
 use crate::types::{Datum, Numeric};
 use crate::{Oid, kernels};
 use proptest::prelude::*;
@@ -29,7 +31,7 @@ fn float() -> impl Strategy<Value = f32> {
 }
 
 fn date() -> impl Strategy<Value = Datum> {
-    prop_oneof![8 => -5i32..5, 1 => Just(i32::MIN), 1 => Just(i32::MAX), 1 => any::<i32>()]
+    prop_oneof![8 => -5i32..5, 1 => Just(i32::MIN), 1 => Just(i32::MAX), 1 => -2_451_545..2_145_031_948]
         .prop_map(Datum::Date)
 }
 
@@ -38,6 +40,7 @@ fn timestamp() -> impl Strategy<Value = Datum> {
     prop_oneof![
         6 => (-5i64..5).prop_map(move |d| d * day),
         3 => -5 * day..5 * day,
+        3 => -900_000 * day..900_000 * day,
         1 => Just(i64::MIN),
         1 => Just(i64::MAX),
     ]
@@ -45,24 +48,43 @@ fn timestamp() -> impl Strategy<Value = Datum> {
 }
 
 fn text() -> impl Strategy<Value = Datum> {
-    "[abß%_]{0,9}".prop_map(|text| Datum::text(text.as_str()))
+    "[abAß%_ ]{0,15}".prop_map(|text| Datum::text(text.as_str()))
 }
 
 fn pattern() -> impl Strategy<Value = Datum> {
     "[abß%]{0,5}([_\\\\][ab%])?".prop_map(|text| Datum::text(text.as_str()))
 }
 
-fn value(ty: Oid, second: bool) -> BoxedStrategy<Datum> {
+fn word(of: &'static [&'static str]) -> impl Strategy<Value = Datum> {
+    proptest::sample::select(of).prop_map(Datum::text)
+}
+
+fn integer(least: i64, most: i64) -> impl Strategy<Value = i64> {
+    prop_oneof![8 => -3i64..9, 1 => Just(least), 1 => Just(most), 1 => least..=most]
+}
+
+/// Argument `at` of a function.
+fn value(function: &ProcRow, at: usize) -> BoxedStrategy<Datum> {
+    const UNITS: &[&str] =
+        &["epoch", "julian", "century", "year", "week", "dow", "day", "hour", "second", "timezone", "never"];
+    const EXPRESSIONS: &[&str] = &["a", "^(a*)b", "(b|ß)+", "A?", "([^a]+).*$", "("];
+    let ty = function.args[at];
+    let has_unit = matches!(function.name, "extract" | "date_part" | "date_trunc");
     let some = match ty {
         Oid::NUMERIC => numeric().boxed(),
         Oid::FLOAT4 => float().prop_map(Datum::Float4).boxed(),
         Oid::FLOAT8 => float().prop_map(|value| Datum::Float8(f64::from(value).powi(8))).boxed(),
         Oid::DATE => date().boxed(),
-        Oid::TIMESTAMP => timestamp().boxed(),
-        Oid::INT2 => any::<i16>().prop_map(Datum::Int2).boxed(),
-        Oid::INT4 => any::<i32>().prop_map(Datum::Int4).boxed(),
-        Oid::INT8 => any::<i64>().prop_map(Datum::Int8).boxed(),
-        _ if second => pattern().boxed(),
+        Oid::TIMESTAMP | Oid::TIMESTAMPTZ => timestamp().boxed(),
+        Oid::BOOL => any::<bool>().prop_map(Datum::Bool).boxed(),
+        Oid::INT2 => integer(i16::MIN.into(), i16::MAX.into()).prop_map(|v| Datum::Int2(v as i16)).boxed(),
+        Oid::INT4 => integer(i32::MIN.into(), i32::MAX.into()).prop_map(|v| Datum::Int4(v as i32)).boxed(),
+        Oid::INT8 => integer(i64::MIN, i64::MAX).prop_map(Datum::Int8).boxed(),
+        _ if has_unit => word(UNITS).boxed(),
+        _ if at == 1 && function.src.contains("regex") => word(EXPRESSIONS).boxed(),
+        _ if at == 1 && function.src.contains("like") => pattern().boxed(),
+        _ if at == 3 => word(&["", "g", "gi", "?"]).boxed(),
+        _ if at > 0 => word(&["", "a", "ß", "aa", "<\\1\\&>"]).boxed(),
         _ => text().boxed(),
     };
     prop_oneof![9 => some, 1 => Just(Datum::Null)].boxed()
@@ -79,47 +101,52 @@ fn show(value: crate::Result<Datum>) -> String {
     value.map_or_else(|e| e.code().code().to_owned(), |v| format!("{v:?}"))
 }
 
+fn functions() -> Vec<&'static ProcRow> {
+    Registry::get().procs().iter().filter(|row| find(row.oid).is_some()).collect()
+}
+
+#[test]
+fn every_line_names_a_function() {
+    let found = functions();
+    for (name, _) in super::TABLES.iter().flat_map(|(_, table)| *table) {
+        assert!(found.iter().any(|row| row.src == *name), "{name}");
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(8192))]
     #[test]
     fn columns_answer_as_rows_do(
-        (function, rows) in (0..Registry::get().procs().iter().filter(|p| find(p.oid).is_some()).count())
-            .prop_flat_map(|at| {
-                let row = Registry::get().procs().iter().filter(|p| find(p.oid).is_some()).nth(at).unwrap();
-                let args: Vec<_> = row.args.iter().enumerate().map(|(i, ty)| value(*ty, i == 1)).collect();
-                (Just(row.oid), prop::collection::vec(args, 1..20))
-            }),
-        constant in any::<bool>(),
+        (function, mut rows) in proptest::sample::select(functions()).prop_flat_map(|row| {
+            let args: Vec<_> = (0..row.args.len()).map(|at| value(row, at)).collect();
+            (Just(row.oid), prop::collection::vec(args, 1..6))
+        }),
+        varies in 0usize..3,
     ) {
-        let row = Registry::get().proc(function).unwrap();
-        let mut rows = rows;
-        if constant && row.args.len() == 2 {
-            let last = rows[0][1].clone();
-            rows.iter_mut().for_each(|r| r[1] = last.clone());
+        let (row, vector) = (Registry::get().proc(function).unwrap(), find(function).unwrap());
+        // One argument is a column, or all are.
+        let first = rows[0].clone();
+        let constant = |at: usize| varies < first.len().min(2) && at != varies && !first[at].is_null();
+        for at in (0..first.len()).filter(|at| constant(*at)) {
+            rows.iter_mut().for_each(|r| r[at] = first[at].clone());
         }
         let (session, catalog) = (SessionInfo::neutral(), CatalogSnapshot::default());
         let call = CallContext::new(&session, &catalog);
-let cx = call.kernel(&row.args, row.ret);
+        let cx = call.kernel(&row.args, row.ret);
         let kernel = kernels::scalar(function).unwrap();
         let expected: Vec<String> = rows.iter().map(|args| match args.iter().any(Datum::is_null) {
             true => show(Ok(Datum::Null)),
             false => show(kernel(&cx, args)),
         }).collect();
-        let args: Vec<Arg> = row.args.iter().enumerate().map(|(i, ty)| {
-            let values: Vec<Datum> = rows.iter().map(|r| r[i].clone()).collect();
-            match constant && i == 1 {
-                true => column(&values[..1], *ty, true),
-                false => column(&values, *ty, false),
-            }
+        let args: Vec<Arg> = row.args.iter().enumerate().map(|(at, ty)| {
+            let values: Vec<Datum> = rows.iter().map(|r| r[at].clone()).collect();
+            column(if constant(at) { &values[..1] } else { &values }, *ty, constant(at))
         }).collect();
-        match (find(function).unwrap().run)(&args, rows.len()) {
-            Ok(array) => {
-                let reader = ColumnReader::new(&array, row.ret).unwrap();
-                let found: Vec<String> = (0..rows.len()).map(|at| show(reader.get(at))).collect();
-                prop_assert_eq!(found, expected, "{}", row.src);
-            }
-            // One row's error ends the batch.
-            Err(error) => prop_assert!(expected.contains(&error.code().code().to_owned())),
+        let cancel = CancelToken::default();
+        if let Some(array) = (vector.run)(&Input::new(&args, rows.len(), &call.fmt.time_zone, &cancel)) {
+            let reader = ColumnReader::new(&array, row.ret).unwrap();
+            let found: Vec<String> = (0..rows.len()).map(|at| show(reader.get(at))).collect();
+            prop_assert_eq!(found, expected, "{}", row.src);
         }
     }
 }

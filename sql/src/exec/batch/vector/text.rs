@@ -1,79 +1,110 @@
-//! LIKE over a column with one pattern.
+//! Functions of a column of texts and of constants. Case follows collation C: ASCII only.
 
-use super::{Arg, Line, nulls_of};
-use crate::kernels::pattern::like;
-use crate::{Result, SqlError};
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, StringViewArray};
-use datafusion::arrow::buffer::BooleanBuffer;
+use super::Line;
+use super::input::Input;
+use crate::kernels::text::substring;
+use datafusion::arrow::array::{ArrayRef, AsArray};
 use memchr::memmem::Finder;
-use std::sync::Arc;
 
-pub(super) const TABLE: &[Line] = &[
-    ("textlike", |args, rows| matches(args, rows, true)),
-    ("textnlike", |args, rows| matches(args, rows, false)),
+pub(super) const SAFE: &[Line] = &[
+    ("textlen", |input| measured(input, characters)),
+    ("bpcharlen", |input| measured(input, |text| characters(text.trim_end_matches(' ')))),
+    ("textoctetlen", |input| measured(input, str::len)),
+    ("textpos", position),
+    ("text_starts_with", starts_with),
+    ("lower", |input| in_case(input, str::make_ascii_lowercase)),
+    ("upper", |input| in_case(input, str::make_ascii_uppercase)),
+    ("btrim1", |input| input.parts(|text| Some(text.trim_matches(' ')))),
+    ("ltrim1", |input| input.parts(|text| Some(text.trim_start_matches(' ')))),
+    ("rtrim1", |input| input.parts(|text| Some(text.trim_end_matches(' ')))),
+    ("text_left", left),
+    ("text_right", right),
 ];
 
-fn matches(args: &[Arg], rows: usize, wanted: bool) -> Result<ArrayRef> {
-    let [text, pattern] = args else { return Err(SqlError::internal("arguments of LIKE")) };
-    let nulls = nulls_of(args, rows);
-    let (values, patterns) = (strings(text)?, strings(pattern)?);
-    let pieces = match pattern.constant && patterns.is_valid(0) {
-        true => Pieces::new(patterns.value(0)),
-        false => None,
-    };
-    let mut failed = None;
-    let values = BooleanBuffer::collect_bool(rows, |row| {
-        let value = values.value(text.row(row));
-        if let Some(pieces) = &pieces {
-            return pieces.match_whole(value.as_bytes()) == wanted;
-        }
-        if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-            return false;
-        }
-        like(value, patterns.value(pattern.row(row))).unwrap_or_else(|error| {
-            failed = Some(error);
-            false
-        }) == wanted
-    });
-    match failed {
-        Some(error) => Err(error),
-        None => Ok(Arc::new(BooleanArray::new(values, nulls))),
-    }
+pub(super) const FALLIBLE: &[Line] = &[
+    ("text_substr", |input| part(input, input.constant_integer(1)?, Some(input.constant_integer(2)?))),
+    ("text_substr_no_len", |input| part(input, input.constant_integer(1)?, None)),
+    ("split_part", split_part),
+    ("replace_text", replace),
+    ("textcat", concat),
+];
+
+fn characters(text: &str) -> usize {
+    if text.is_ascii() { text.len() } else { text.chars().count() }
 }
 
-fn strings(arg: &Arg) -> Result<&StringViewArray> {
-    arg.array.as_string_view_opt().ok_or_else(|| SqlError::internal("text column of another Arrow type"))
+fn measured(input: &Input<'_>, measure: impl Fn(&str) -> usize) -> Option<ArrayRef> {
+    let texts = input.texts(0)?;
+    Some(input.numbers((0..input.rows).map(|row| measure(texts.value(row)) as i32).collect()))
 }
 
-/// A pattern of literal pieces between `%`.
-struct Pieces<'p> {
-    first: &'p [u8],
-    middle: Vec<Finder<'p>>,
-    /// `None`: the pattern has no `%`, and `first` is all of it.
-    last: Option<&'p [u8]>,
+fn position(input: &Input<'_>) -> Option<ArrayRef> {
+    let wanted = Finder::new(input.constant_text(1)?);
+    measured(input, |text| wanted.find(text.as_bytes()).map_or(0, |at| characters(&text[..at]) + 1))
 }
 
-impl<'p> Pieces<'p> {
-    /// `None` for a pattern with `_` or an escape.
-    fn new(pattern: &'p str) -> Option<Pieces<'p>> {
-        if pattern.contains(['_', '\\']) {
-            return None;
-        }
-        let mut pieces = pattern.split('%').map(str::as_bytes);
-        let first = pieces.next().unwrap_or_default();
-        let last = pieces.next_back();
-        let middle = pieces.filter(|piece| !piece.is_empty()).map(Finder::new).collect();
-        Some(Pieces { first, middle, last })
-    }
+fn starts_with(input: &Input<'_>) -> Option<ArrayRef> {
+    let (texts, start) = (input.texts(0)?, input.constant_text(1)?);
+    Some(input.booleans(|row| texts.value(row).starts_with(start)))
+}
 
-    fn match_whole(&self, value: &[u8]) -> bool {
-        let Some(last) = self.last else { return value == self.first };
-        let Some(rest) = value.strip_prefix(self.first) else { return false };
-        let Some(mut rest) = rest.strip_suffix(last) else { return false };
-        for piece in &self.middle {
-            let Some(at) = piece.find(rest) else { return false };
-            rest = &rest[at + piece.needle().len()..];
+fn in_case(input: &Input<'_>, change: impl Fn(&mut str)) -> Option<ArrayRef> {
+    input.rewritten(|text, out| {
+        out.push_str(text);
+        change(out.as_mut_str());
+        Some(())
+    })
+}
+
+fn part(input: &Input<'_>, start: i32, length: Option<i32>) -> Option<ArrayRef> {
+    input.parts(|text| substring(text, start, length).ok())
+}
+
+fn left(input: &Input<'_>) -> Option<ArrayRef> {
+    part(input, 1, Some(input.constant_integer(1).filter(|length| *length >= 0)?))
+}
+
+fn right(input: &Input<'_>) -> Option<ArrayRef> {
+    let length = input.constant_integer(1).filter(|length| *length >= 0)?;
+    input.parts(|text| substring(text, characters(text) as i32 - length + 1, None).ok())
+}
+
+fn split_part(input: &Input<'_>) -> Option<ArrayRef> {
+    let delimiter = input.constant_text(1).filter(|delimiter| !delimiter.is_empty())?;
+    let before = usize::try_from(input.constant_integer(2)?).ok()?.checked_sub(1)?;
+    let finder = Finder::new(delimiter);
+    input.parts(|text| {
+        let mut ends = finder.find_iter(text.as_bytes()).chain([text.len()]);
+        let start = match before.checked_sub(1) {
+            None => Some(0),
+            Some(last) => ends.nth(last).map(|end| end + delimiter.len()),
+        };
+        Some(start.zip(ends.next()).map_or("", |(start, end)| &text[start..end]))
+    })
+}
+
+fn replace(input: &Input<'_>) -> Option<ArrayRef> {
+    let (old, new) = (input.constant_text(1).filter(|old| !old.is_empty())?, input.constant_text(2)?);
+    let finder = Finder::new(old);
+    input.rewritten(|text, out| {
+        let mut from = 0;
+        for at in finder.find_iter(text.as_bytes()) {
+            out.extend([&text[from..at], new]);
+            from = at + old.len();
         }
-        true
-    }
+        out.push_str(&text[from..]);
+        Some(())
+    })
+}
+
+fn concat(input: &Input<'_>) -> Option<ArrayRef> {
+    let [a, b] = input.args else { return None };
+    let (first, second) = (a.array.as_string_view_opt()?, b.array.as_string_view_opt()?);
+    let mut out = String::new();
+    input.built(|row, builder| {
+        out.clear();
+        out.extend([first.value(a.row(row)), second.value(b.row(row))]);
+        builder.append_value(&out);
+        Some(())
+    })
 }

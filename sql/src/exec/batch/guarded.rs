@@ -1,0 +1,136 @@
+//! Conditions that guard other expressions, over columns: an operand is computed only for the rows that reach it, so
+//! that `x <> 0 AND 1 / x > 2` cannot fail.
+//!
+//! To DataFusion the whole is one function of the columns that it reads. Its optimizer would turn a CASE into AND and
+//! OR, whose operands it computes for all rows, in any order.
+
+use super::column::arrow_type;
+use crate::resources::error::from_df;
+use crate::{Oid, Result};
+use datafusion::arrow::array::{Array, ArrayRef, BooleanArray, RecordBatch, new_empty_array};
+use datafusion::arrow::compute::kernels::zip::zip;
+use datafusion::arrow::compute::{and_kleene, is_null, or_kleene};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::common::cast::as_boolean_array;
+use datafusion::common::{Column, DFSchema, Result as DfResult};
+use datafusion::logical_expr::execution_props::ExecutionProps;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use datafusion::physical_expr::{PhysicalExpr, create_physical_expr};
+use std::sync::Arc;
+
+/// How the operands give a value, from left to right. One operand alone gives its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Chain {
+    And,
+    Or,
+    Coalesce,
+}
+
+/// A chain of at least one operand, over at least one column.
+pub(super) fn guarded(
+    chain: Chain,
+    operands: &[Expr],
+    columns: Vec<(Column, Oid)>,
+    returns: Oid,
+) -> Result<Expr> {
+    let fields = columns.iter().map(|(column, ty)| Field::new(&column.name, arrow_type(*ty), true));
+    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+    let named = DFSchema::try_from(schema.clone()).map_err(from_df)?;
+    let (properties, context) = (ExecutionProps::new(), PhysicalPlanningContext::default());
+    let operands =
+        operands.iter().map(|operand| create_physical_expr(operand, &named, &properties, &context));
+    let function = Guarded {
+        chain,
+        operands: operands.collect::<DfResult<_>>().map_err(from_df)?,
+        schema,
+        returns: arrow_type(returns),
+        signature: Signature::any(columns.len(), Volatility::Immutable),
+        name: format!("guarded{}", super::scalar::next_id()),
+    };
+    let args = columns.into_iter().map(|(column, _)| Expr::Column(column));
+    Ok(ScalarUDF::new_from_impl(function).call(args.collect()))
+}
+
+#[derive(Debug)]
+struct Guarded {
+    /// Tells it from every other one of the process.
+    name: String,
+    chain: Chain,
+    operands: Vec<Arc<dyn PhysicalExpr>>,
+    schema: SchemaRef,
+    returns: DataType,
+    signature: Signature,
+}
+
+impl Chain {
+    /// The rows whose value the next operand may still change.
+    fn open_rows(self, so_far: &ArrayRef) -> DfResult<BooleanArray> {
+        let open = match self {
+            Chain::Coalesce => return Ok(is_null(so_far)?),
+            Chain::And => as_boolean_array(so_far)?.values().clone(),
+            Chain::Or => !as_boolean_array(so_far)?.values(),
+        };
+        Ok(match so_far.nulls() {
+            Some(nulls) => (&open | &!nulls.inner()).into(),
+            None => open.into(),
+        })
+    }
+
+    fn combine(self, so_far: &ArrayRef, open: &BooleanArray, next: &ArrayRef) -> DfResult<ArrayRef> {
+        Ok(match self {
+            Chain::And => Arc::new(and_kleene(as_boolean_array(so_far)?, as_boolean_array(next)?)?),
+            Chain::Or => Arc::new(or_kleene(as_boolean_array(so_far)?, as_boolean_array(next)?)?),
+            Chain::Coalesce => zip(open, next, so_far)?,
+        })
+    }
+}
+
+impl PartialEq for Guarded {
+    fn eq(&self, other: &Guarded) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Guarded {}
+
+impl std::hash::Hash for Guarded {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.name.hash(state);
+    }
+}
+
+impl ScalarUDFImpl for Guarded {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, _: &[DataType]) -> DfResult<DataType> {
+        Ok(self.returns.clone())
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        let rows = args.number_rows;
+        let Some((first, others)) = self.operands.split_first().filter(|_| rows > 0) else {
+            return Ok(ColumnarValue::Array(new_empty_array(&self.returns)));
+        };
+        let columns = args.args.into_iter().map(|arg| arg.into_array(rows)).collect::<DfResult<_>>()?;
+        let batch = RecordBatch::try_new(self.schema.clone(), columns)?;
+        let mut value = first.evaluate(&batch)?.into_array(rows)?;
+        for operand in others {
+            let open = self.chain.open_rows(&value)?;
+            if open.true_count() == 0 {
+                break;
+            }
+            let next = operand.evaluate_selection(&batch, &open)?.into_array(rows)?;
+            value = self.chain.combine(&value, &open, &next)?;
+        }
+        Ok(ColumnarValue::Array(value))
+    }
+}
