@@ -6,6 +6,7 @@ mod deferred;
 mod family_reads;
 mod garbage;
 mod identity;
+mod inverted;
 mod notify;
 mod older;
 mod past;

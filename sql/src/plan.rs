@@ -1,7 +1,7 @@
 //! A bound statement becomes a plan: what clients may ask of it before it runs, and the way to run it.
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
-//!   `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
+//!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
 //!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
 //! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
@@ -41,6 +41,7 @@ mod select;
 mod size;
 mod table_read;
 mod tables;
+mod terms;
 
 pub(crate) use crate::bind::conjuncts_of;
 pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
@@ -82,6 +83,7 @@ pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};
 pub(crate) use table_read::{Indexes, Reached, choose, reach};
 pub(crate) use tables::locks_of;
 pub use tables::{Locks, TableUse};
+pub use terms::TermSearch;
 
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{OutputColumn, Query};
@@ -155,6 +157,8 @@ impl Plan {
         let found = |read: &TableRead| match &read.access {
             Access::Key(_) | Access::List(_) | Access::Current(_) => true,
             Access::Rows(range) | Access::Index { range, .. } => !range.equal.is_empty(),
+            // Some values have no terms.
+            Access::Terms(_) => false,
         };
         match &self.kind {
             PlanKind::Select(_) | PlanKind::Family(_) => {
@@ -195,7 +199,7 @@ impl Plan {
             Access::Rows(range) | Access::Index { range, .. } => {
                 range.lower.is_some() || range.upper.is_some()
             }
-            Access::Key(_) | Access::List(_) | Access::Current(_) => false,
+            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
         };
         is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
     }

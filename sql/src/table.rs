@@ -6,6 +6,7 @@
 //!   unless the index is unique and no column is null; then it is the entry's value.
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
+//! - The entries of a GIN index, several for a row: see `inverted`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
 //! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
@@ -16,6 +17,7 @@ mod codec;
 mod current;
 mod exclusion;
 mod index;
+mod inverted;
 mod nested;
 mod partitions;
 mod successor;
@@ -27,7 +29,8 @@ mod violation;
 pub use codec::TableCodec;
 pub(crate) use codec::{RowEncoder, layout_columns};
 pub use exclusion::Exclusion;
-pub use index::{Entry, IndexCodec, IndexPart, IndexSource};
+pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
+pub(crate) use inverted::{Class, Inverted, InvertedColumn, Operator, Search, Side};
 pub(crate) use nested::{push_item, push_value};
 pub use partitions::{Belonging, Bounds, KeyPart, KeyRange, KeyValues, Partitions};
 pub(crate) use successor::Successor;

@@ -55,7 +55,7 @@ mod tablefunc;
 pub mod text;
 mod textsearch;
 mod trigonometry;
-mod trigram;
+pub mod trigram;
 mod unaccent;
 mod uuid;
 mod vector;

@@ -4,12 +4,12 @@
 //! ASCII, as in collation C.
 
 use super::args::{float4, invalid, text};
-use super::{KernelContext, Table};
+use super::{Caller, KernelContext, Table};
 use sql_types::types::{ArrayValue, Datum};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
-type Trigram = [u8; 3];
+pub type Trigram = [u8; 3];
 
 /// Which parts of the other text count as a stretch.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,11 +37,43 @@ fn in_order(value: &str) -> Vec<(Trigram, bool, bool)> {
 }
 
 /// The different trigrams of a text, sorted.
-fn different(value: &str) -> Vec<Trigram> {
+pub fn different(value: &str) -> Vec<Trigram> {
     let mut all: Vec<Trigram> = in_order(value).into_iter().map(|(trigram, ..)| trigram).collect();
     all.sort_unstable();
     all.dedup();
     all
+}
+
+/// Trigrams that every text has which is LIKE or ILIKE a pattern, sorted. Beside a wildcard a word may go on, so it gets
+/// no blanks there.
+pub fn of_pattern(pattern: &str) -> Vec<Trigram> {
+    let (mut found, mut word, mut bytes) = (vec![], b"  ".to_vec(), pattern.bytes());
+    let mut end = |word: &mut Vec<u8>, behind: &[u8], before_next: &[u8]| {
+        if word.last().is_some_and(u8::is_ascii_alphanumeric) {
+            word.extend_from_slice(behind);
+            found.extend(word.windows(3).map(|w| [w[0], w[1], w[2]]));
+        }
+        before_next.clone_into(word);
+    };
+    while let Some(byte) = bytes.next() {
+        match if byte == b'\\' { bytes.next() } else { Some(byte) } {
+            // Whether such a pattern is an error depends on the text.
+            None => return vec![],
+            Some(_) if matches!(byte, b'%' | b'_') => end(&mut word, b"", b""),
+            Some(letter) if letter.is_ascii_alphanumeric() => word.push(letter.to_ascii_lowercase()),
+            Some(_) => end(&mut word, b" ", b"  "),
+        }
+    }
+    end(&mut word, b" ", b"");
+    found.sort_unstable();
+    found.dedup();
+    found
+}
+
+/// How many of a text's different trigrams another one has at least, if it or a stretch of it reaches a threshold.
+pub fn fewest_shared(different: usize, threshold: f64) -> usize {
+    let is_enough = |shared: &usize| f64::from(share(*shared, different, *shared)) >= threshold;
+    (0..=different).find(is_enough).unwrap_or(different + 1)
 }
 
 /// The shared ones as a part of all.
@@ -135,17 +167,18 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
 }
 
 /// What a setting says that a likeness must reach.
-fn threshold(cx: &KernelContext<'_>, setting: &str) -> f64 {
-    cx.caller.setting(setting).and_then(|value| value.parse().ok()).unwrap_or_default()
+pub fn threshold(caller: &dyn Caller, setting: &str) -> f64 {
+    caller.setting(setting).and_then(|value| value.parse().ok()).unwrap_or_default()
 }
 
 fn reaches(cx: &KernelContext<'_>, likeness: f32, setting: &str) -> Result<Datum> {
-    Ok(Datum::Bool(f64::from(likeness) >= threshold(cx, setting)))
+    Ok(Datum::Bool(f64::from(likeness) >= threshold(cx.caller, setting)))
 }
 
-const SIMILARITY: &str = "pg_trgm.similarity_threshold";
-const WORD: &str = "pg_trgm.word_similarity_threshold";
-const STRICT: &str = "pg_trgm.strict_word_similarity_threshold";
+/// The settings with the thresholds of `%`, `<%` and `<<%`.
+pub const SIMILARITY: &str = "pg_trgm.similarity_threshold";
+pub const WORD: &str = "pg_trgm.word_similarity_threshold";
+pub const STRICT: &str = "pg_trgm.strict_word_similarity_threshold";
 
 fn set_limit(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let limit = float4(&args[0])?;
@@ -159,7 +192,7 @@ fn set_limit(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn show_limit(cx: &KernelContext<'_>, _: &[Datum]) -> Result<Datum> {
-    Ok(Datum::Float4(threshold(cx, SIMILARITY) as f32))
+    Ok(Datum::Float4(threshold(cx.caller, SIMILARITY) as f32))
 }
 
 fn show_trigrams(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -126,6 +126,11 @@ pub const FEATURES: &[Feature] = &[
             object => table_of(object).is_some_and(|table| has_nested_keys(table, catalog)),
         },
     },
+    Feature {
+        // Rows would be written without their entries.
+        name: "inverted-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted),
+    },
     FAMILIES,
     Feature {
         // All columns of the key would be set.

@@ -54,6 +54,7 @@ fn key_columns(modify: &ModifyPlan) -> Option<Vec<usize>> {
         if index.predicate.is_some() || index.successor().is_some() {
             return None;
         }
+        keys.extend(index.inverted.iter().flat_map(|inverted| &inverted.reads));
         for part in &index.parts {
             match part.source {
                 IndexSource::Column(column) => keys.push(column),

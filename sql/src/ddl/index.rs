@@ -408,7 +408,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
         schema: table.schema,
         table: table.oid,
         number: table.next_index_number,
-        ..new
+        ..new.built_anew()
     };
     let has_entries = index.has_entries();
     table.next_index_number += 1;

@@ -94,7 +94,7 @@ async fn begin(
         // To take the table's next number would change the table, and fail those who are writing it.
         number: oid.0,
         state: IndexState::WriteOnly,
-        ..new
+        ..new.built_anew()
     };
     change::create(cx, Descriptor::Index(index)).await?;
     start(cx, table, JobRecord { id: oid, ..job })

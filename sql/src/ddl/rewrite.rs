@@ -31,7 +31,7 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
     let eval = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
     while rows.refill(&codec).await? {
         while let Some((key, values)) = rows.next_row(&codec)? {
-            if let Some(entry) = codec.indexes[at].entry(&values, codec.key_suffix(&key), &eval)? {
+            for entry in codec.indexes[at].entries(&values, codec.key_suffix(&key), &eval)? {
                 filler.push(0, &entry.key, &entry.value, entry.exclusive);
             }
         }
@@ -98,8 +98,9 @@ pub(super) async fn write_row(
     codec.encode_row(values, &mut row)?;
     filler.push(0, &key, &row, !codec.has_row_id());
     for (at, index) in codec.indexes.iter().enumerate() {
-        let Some(entry) = index.entry(values, codec.key_suffix(&key), eval)? else { continue };
-        filler.push(1 + at, &entry.key, &entry.value, entry.exclusive);
+        for entry in index.entries(values, codec.key_suffix(&key), eval)? {
+            filler.push(1 + at, &entry.key, &entry.value, entry.exclusive);
+        }
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
 //!   `tally`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
+//!   `candidates`: the rows that an inverted index names, from the `postings` of its terms.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
 //!   `members`: those of the partitions that a query reads. `newest`: definitions that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
@@ -11,6 +12,7 @@
 //!   out; `behalf`: work with an owner's rights.
 
 mod behalf;
+mod candidates;
 mod catalog;
 mod context;
 pub(crate) mod cursor;
@@ -20,6 +22,7 @@ pub(crate) mod large_object;
 pub(crate) mod lock;
 pub(crate) mod members;
 pub(crate) mod newest;
+mod postings;
 pub(crate) mod read;
 mod route;
 mod runner;

@@ -27,6 +27,8 @@ use txn::{Key, LockMode, LockSession, Locked, Transaction, WaitPolicy};
 
 /// Entries of a block: enough to make the wait for the disk small, few enough to keep no writer waiting.
 const BLOCK: usize = 512;
+/// What a row counts for in an inverted index.
+const TERMS: usize = 4;
 
 /// Whether rows are left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,7 +101,9 @@ impl Filler<'_> {
         if !record.done.is_empty() {
             rest.lo = behind(&self.codec.key_from_suffix(&record.done));
         }
-        let mut rows = TableReader::over(txn.view(), rest.clone(), (BLOCK / self.built.len()).max(1));
+        let each: usize =
+            self.built.iter().map(|index| if index.inverted.is_some() { TERMS } else { 1 }).sum();
+        let mut rows = TableReader::over(txn.view(), rest.clone(), (BLOCK / each).max(1));
         let (mut keys, mut unsettled) = (vec![], vec![]);
         if rows.refill(self.codec).await? {
             while let Some((key, values)) = rows.next_row(self.codec)? {
@@ -210,8 +214,8 @@ impl Filler<'_> {
         let eval = EvalContext { call: CallContext::new(self.info, self.catalog), params: &[] };
         let mut entries = Entries::new();
         for index in &self.built {
-            let entry = index.entry(values, self.codec.key_suffix(key), &eval)?;
-            entries.extend(entry.map(|entry| (index.oid, entry)));
+            let own = index.entries(values, self.codec.key_suffix(key), &eval)?;
+            entries.extend(own.into_iter().map(|entry| (index.oid, entry)));
         }
         Ok(entries)
     }

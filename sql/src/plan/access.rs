@@ -1,5 +1,6 @@
 //! Ways to the rows of one table, with the values that name them.
 
+use super::TermSearch;
 use crate::expr::{Compiled, EvalContext};
 use crate::table::{TableCodec, Through};
 use crate::types::Datum;
@@ -37,6 +38,8 @@ pub enum Access {
     Rows(RangeBound),
     /// A span of a secondary index, by position among the table's indexes.
     Index { index: usize, range: RangeBound },
+    /// The candidates of an inverted index: the filter is asked of each.
+    Terms(TermSearch),
 }
 
 /// A list of values for the first columns of a key.
@@ -101,7 +104,7 @@ impl Access {
                     && range.upper.is_none()
                     && range.present.is_none()
             }
-            Access::Key(_) | Access::List(_) | Access::Current(_) => false,
+            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
         }
     }
 
@@ -119,6 +122,7 @@ impl Access {
         match self {
             Access::Index { index, .. } => Some(*index),
             Access::List(list) => list.index,
+            Access::Terms(search) => Some(search.index),
             Access::Key(_) | Access::Current(_) | Access::Rows(_) => None,
         }
     }

@@ -5,6 +5,7 @@
 mod list;
 mod range;
 
+use super::TermSearch;
 use super::access::{Access, RangeBound, TableRead};
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
@@ -99,7 +100,8 @@ impl Chooser<'_> {
     fn reach(&self, limited: bool, wanted: Vec<usize>) -> Result<Reached> {
         let Choice { access, mut consumed, .. } = self.access(limited)?;
         let (ordered, direction) = self.order(&access);
-        let rest = (0..self.conjuncts.len()).filter(|at| !consumed.contains(at));
+        let rest = (0..self.conjuncts.len())
+            .filter(|at| matches!(access, Access::Terms(_)) || !consumed.contains(at));
         let rest = rest.map(|at| self.conjuncts[at].clone()).collect();
         // In the order of the key's columns; one condition may bound both ends.
         consumed.dedup();
@@ -135,6 +137,13 @@ impl Chooser<'_> {
         }
         for (i, index) in self.codec.indexes.iter().enumerate() {
             if !self.is_usable(i) {
+                continue;
+            }
+            if index.inverted.is_some() {
+                if let Some((search, consumed)) = TermSearch::of(self.codec, i, self.range, self.conjuncts)? {
+                    let score = 4 * consumed.len() as u32 - 1;
+                    best = better(best, Choice { score, access: Access::Terms(search), consumed });
+                }
                 continue;
             }
             let parts = self.index_parts(i);
@@ -216,6 +225,7 @@ impl Chooser<'_> {
             Access::Key(_) | Access::Current(_) => return (true, Direction::Forward),
             Access::List(_) => return (self.order_by.is_empty(), Direction::Forward),
             Access::Rows(range) => (self.key_parts(), range.equal.len()),
+            Access::Terms(_) => (self.key_parts(), 0),
             Access::Index { index, range } => (self.index_parts(*index), range.equal.len()),
         };
         // A cast that changes no bits may change the order all the same: `citext` as `text`.
@@ -235,6 +245,9 @@ impl Chooser<'_> {
             if *direction.get_or_insert(way) != way {
                 return (false, Direction::Forward);
             }
+        }
+        if matches!(access, Access::Terms(_)) {
+            return (direction != Some(Direction::Reverse), Direction::Forward);
         }
         (true, direction.unwrap_or(Direction::Forward))
     }
@@ -271,7 +284,7 @@ pub(super) fn slot_of(column: ColumnRef, range: FromIndex, width: usize) -> Opti
 
 /// Whether key values of `column` can be found from a value of type `value`: the same type, or both
 /// integers, which convert where they fit.
-fn comparable(column: Oid, value: Oid) -> bool {
+pub(super) fn comparable(column: Oid, value: Oid) -> bool {
     let integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
     let text = |ty| matches!(ty, Oid::TEXT | Oid::VARCHAR | Oid::NAME);
     column == value || (integer(column) && integer(value)) || (text(column) && text(value))

@@ -2,6 +2,7 @@
 
 use super::codec::{no_key_form, position};
 use super::exclusion::{self, Exclusion};
+use super::inverted::Inverted;
 use super::successor::{Part, Successor};
 use super::value::push_key;
 use crate::bind::bind_stored_expr;
@@ -11,7 +12,8 @@ use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
 use crate::words::Deferral;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError};
+use smallvec::SmallVec;
 use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, Nulls, SortOrder, prefix_span};
@@ -53,7 +55,9 @@ pub struct IndexCodec {
     pub constraint: Oid,
     pub deferral: Deferral,
     pub exclusion: Option<Exclusion>,
+    /// What its entries are sorted by. An inverted index has none.
     pub parts: Vec<IndexPart>,
+    pub(crate) inverted: Option<Inverted>,
     /// Rows that do not meet it have no entry.
     pub predicate: Option<IndexExpr>,
     pub(super) nulls_not_distinct: bool,
@@ -70,6 +74,9 @@ pub struct Entry {
     /// No other row may have this key.
     pub exclusive: bool,
 }
+
+/// What one row has in one index, in key order.
+pub type Entries = SmallVec<[Entry; 1]>;
 
 impl IndexExpr {
     pub(super) fn into_compiled(self) -> Compiled {
@@ -101,12 +108,16 @@ impl IndexCodec {
             _ => Some(Exclusion::new(index, table, catalog)?),
         };
         let columns = match exclusion {
+            None if index.inverted => vec![],
             None => index.columns.clone(),
             Some(_) => exclusion::sorted(index, table, catalog)?.columns,
         };
         let parts = columns.iter().map(|column| part(column, table, catalog));
-        let predicate = index.predicate.as_ref();
-        let condition = Some(TypeRef::of(Oid::BOOL));
+        let condition = |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
+        let predicate = index.predicate.as_ref().map(condition).transpose()?;
+        let prefix = entries_prefix(table, index);
+        let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
+        let inverted = index.inverted.then(inverted).transpose()?;
         Ok(IndexCodec {
             oid: index.oid,
             name: index.name.clone(),
@@ -116,9 +127,10 @@ impl IndexCodec {
             deferral: index.deferral,
             exclusion,
             parts: parts.collect::<Result<_>>()?,
-            predicate: predicate.map(|text| IndexExpr::new(text, condition, table, catalog)).transpose()?,
+            inverted,
+            predicate,
             nulls_not_distinct: index.nulls_not_distinct,
-            prefix: entries_prefix(table, index),
+            prefix,
             next: None,
         })
     }
@@ -137,20 +149,32 @@ impl IndexCodec {
         KeyWriter::after(self.prefix.clone())
     }
 
-    /// The entry of a row: its values, and the columns' part of its row key. `None`: a partial index
-    /// has none for this row.
+    /// The entries of a row: from its values, and the columns' part of its row key.
+    pub fn entries(&self, values: &[Datum], row_suffix: &[u8], eval: &EvalContext<'_>) -> Result<Entries> {
+        match (&self.next, &self.inverted) {
+            (Some(next), _) => next.entries(values, row_suffix, eval),
+            (None, Some(inverted)) if self.takes(values, eval)? => inverted.entries(values, row_suffix, eval),
+            (None, Some(_)) => Ok(Entries::new()),
+            (None, None) => Ok(self.entry(values, row_suffix, eval)?.into_iter().collect()),
+        }
+    }
+
+    /// Whether a row meets the predicate, if there is one.
+    fn takes(&self, values: &[Datum], eval: &EvalContext<'_>) -> Result<bool> {
+        self.predicate.as_ref().map_or(Ok(true), |predicate| predicate.compiled.passes(eval, values))
+    }
+
+    /// As `entries`, for a sorted index of the table itself. `None`: a partial index has none for this row.
     pub fn entry(
         &self,
         values: &[Datum],
         row_suffix: &[u8],
         eval: &EvalContext<'_>,
     ) -> Result<Option<Entry>> {
-        if let Some(next) = &self.next {
-            return next.entry(values, row_suffix, eval);
+        if self.next.is_some() || self.inverted.is_some() {
+            return Err(SqlError::internal("one entry of an index that may have several"));
         }
-        if let Some(predicate) = &self.predicate
-            && !predicate.compiled.passes(eval, values)?
-        {
+        if !self.takes(values, eval)? {
             return Ok(None);
         }
         let mut key = self.search_key();
@@ -227,8 +251,13 @@ impl IndexCodec {
     }
 }
 
-fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<IndexPart> {
-    let (source, ty) = match &column.expr {
+/// Where the values of an index column come from, and their type.
+pub(super) fn source_of(
+    column: &IndexColumn,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<(IndexSource, TypeRef)> {
+    Ok(match &column.expr {
         Some(text) => {
             let expr = IndexExpr::new(text, None, table, catalog)?;
             let ty = expr.bound.ty;
@@ -238,7 +267,11 @@ fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot
             let at = position(column.column);
             (IndexSource::Column(at), catalog.base_type(table.columns[at].ty))
         }
-    };
+    })
+}
+
+fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<IndexPart> {
+    let (source, ty) = source_of(column, table, catalog)?;
     let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_form(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };

@@ -1,12 +1,12 @@
 //! A table's successor: what each row is to be when the table's ALTER TABLE is done. Writers keep it as they keep
 //! indexes, the job fills it as one.
 //!
-//! A row has one entry for its next version and one for each index of that, where the table's next storage has them. A
+//! A row has one entry for its next version and those of the indexes of that, where the table's next storage has them. A
 //! row that cannot be in the next table has a *refusal* instead, key `table prefix (next storage, index 2³² - 1) · row
 //! key`: whoever removes or corrects it takes that away, and while one is left the change cannot happen.
 
 use super::codec::{TableCodec, position};
-use super::index::{Entry, IndexCodec, IndexExpr, IndexSource};
+use super::index::{Entries, Entry, IndexCodec, IndexExpr, IndexSource};
 use super::violation::{check_violated, contains_nulls};
 use crate::catalog::{CatalogSnapshot, IndexState, SuccessorDescriptor, TableDescriptor};
 use crate::expr::{Compiled, EvalContext};
@@ -77,6 +77,7 @@ impl Successor {
                 deferral: Deferral::default(),
                 exclusion: None,
                 parts: vec![],
+                inverted: None,
                 predicate: None,
                 nulls_not_distinct: false,
                 prefix: own.map_or(self.next.prefix(), |own| &own.prefix).to_vec(),
@@ -135,17 +136,17 @@ impl Part {
         &self.successor
     }
 
-    /// As `IndexCodec::entry`.
-    pub(super) fn entry(
+    /// As `IndexCodec::entries`.
+    pub(super) fn entries(
         &self,
         values: &[Datum],
         row_suffix: &[u8],
         eval: &EvalContext<'_>,
-    ) -> Result<Option<Entry>> {
+    ) -> Result<Entries> {
         let (successor, next) = (&self.successor, &self.successor.next);
         let Ok(values) = successor.row(values, eval) else {
             let refusal = || Entry { key: successor.refusal(row_suffix), value: vec![], exclusive: false };
-            return Ok(self.index.is_none().then(refusal));
+            return Ok(self.index.is_none().then(refusal).into_iter().collect());
         };
         let key = match next.has_row_id() {
             true => next.key_from_suffix(row_suffix),
@@ -155,16 +156,17 @@ impl Part {
             let mut value = vec![];
             next.encode_row(&values, &mut value)?;
             let exclusive = successor.may_meet(next.key_columns().map(Some));
-            return Ok(Some(Entry { key, value, exclusive }));
+            return Ok(Entries::from_buf([Entry { key, value, exclusive }]));
         };
         let index = &next.indexes[index];
-        let Some(mut entry) = index.entry(&values, next.key_suffix(&key), eval)? else { return Ok(None) };
+        let mut entries = index.entries(&values, next.key_suffix(&key), eval)?;
         let columns = index.parts.iter().map(|part| match part.source {
             IndexSource::Column(column) => Some(column),
             IndexSource::Expression(_) => None,
         });
         let condition = index.predicate.as_ref().map(|_| None);
-        entry.exclusive &= successor.may_meet(columns.chain(condition));
-        Ok(Some(entry))
+        let may_meet = successor.may_meet(columns.chain(condition));
+        entries.iter_mut().for_each(|entry| entry.exclusive &= may_meet);
+        Ok(entries)
     }
 }

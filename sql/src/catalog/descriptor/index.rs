@@ -57,6 +57,9 @@ pub struct IndexDescriptor {
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,
+    /// A GIN index has entries (`table::inverted`). One that an older build has made has none until it is built again.
+    #[serde(default)]
+    pub inverted: bool,
 }
 
 impl IndexDescriptor {
@@ -73,7 +76,15 @@ impl IndexDescriptor {
 
     /// Whether it has entries of its own.
     pub fn has_entries(&self) -> bool {
-        !self.holds_rows() && (self.method.has_entries() || !self.exclusion.is_empty())
+        match self.method {
+            AccessMethod::Gin => self.inverted,
+            method => !self.holds_rows() && (method.has_entries() || !self.exclusion.is_empty()),
+        }
+    }
+
+    /// The same index, about to be filled from its table's rows.
+    pub(crate) fn built_anew(self) -> IndexDescriptor {
+        IndexDescriptor { inverted: self.method == AccessMethod::Gin, ..self }
     }
 
     /// Whether something is sorted by its columns: entries of its own, or the rows themselves.
@@ -137,7 +148,7 @@ impl IndexColumn {
     }
 }
 
-/// How an index finds rows. Those that are not sorted have no entries: they are kept and shown, and queries read
+/// How an index finds rows. Those that are neither sorted nor inverted have no entries: they are kept and shown, and queries read
 /// the table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessMethod {
@@ -179,7 +190,7 @@ impl AccessMethod {
     }
 
     pub fn has_entries(self) -> bool {
-        matches!(self, AccessMethod::Btree | AccessMethod::Hash)
+        matches!(self, AccessMethod::Btree | AccessMethod::Hash | AccessMethod::Gin)
     }
 }
 

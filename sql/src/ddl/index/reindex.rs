@@ -33,7 +33,8 @@ pub(in crate::ddl) async fn run(
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     }
     for oid in indexes {
-        let Some(mut index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
+        let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
+        let mut index = index.built_anew();
         let mut table = current(cx, index.table)?;
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
             let message = "concurrent index creation for exclusion constraints is not supported";

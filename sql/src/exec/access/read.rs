@@ -1,5 +1,6 @@
-//! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index.
+//! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms.
 
+use super::candidates::Candidates;
 use crate::expr::EvalContext;
 use crate::plan::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 use crate::resources::aside::let_others_go;
@@ -44,11 +45,20 @@ enum Source {
         index: usize,
         entries: KvBlock,
     },
+    Terms(Box<Candidates>),
 }
 
 impl Cursor {
     /// Opens a cursor; a single key is looked up at once.
     pub(crate) async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
+        let (mut through, mut candidates) = (read.access.through(), None);
+        if let Access::Terms(search) = &read.access {
+            let opened = Box::pin(Candidates::open(&view, &read.codec, search.index, search.terms(eval)?));
+            candidates = opened.await?.map(Box::new);
+            if candidates.is_none() {
+                through = Through::Table;
+            }
+        }
         let mut cursor = Cursor {
             view,
             source: Source::Nothing,
@@ -58,7 +68,7 @@ impl Cursor {
             ahead: BLOCK_ROWS,
             direction: read.direction,
             later: vec![].into_iter(),
-            counted: read.codec.count_scan(eval.call.session, read.access.through()),
+            counted: read.codec.count_scan(eval.call.session, through),
         };
         let codec = &read.codec;
         match &read.access {
@@ -91,6 +101,10 @@ impl Cursor {
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
                 cursor.start_spans(Some(*index), span.into_iter().collect());
             }
+            Access::Terms(_) => match candidates {
+                Some(candidates) => cursor.start(Source::Terms(candidates)),
+                None => cursor.start_spans(None, vec![codec.span()]),
+            },
         }
         Ok(cursor)
     }
@@ -166,6 +180,9 @@ impl Cursor {
                     fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block).await?;
                     more
                 }
+                Source::Terms(candidates) => {
+                    Box::pin(candidates.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?
+                }
             };
             self.more = self.more || self.next_span();
             if !self.block.is_empty() {
@@ -181,7 +198,9 @@ impl Cursor {
 pub(crate) fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>> {
     match &read.access {
         Access::Rows(range) => span_of(KeyWriter::after(read.codec.prefix().to_vec()), range, eval),
-        Access::Key(_) | Access::Current(_) | Access::List(_) | Access::Index { .. } => Ok(None),
+        Access::Key(_) | Access::Current(_) | Access::List(_) | Access::Index { .. } | Access::Terms(_) => {
+            Ok(None)
+        }
     }
 }
 
@@ -209,8 +228,13 @@ async fn fill_by_keys(
     Ok(keys.len() > 0)
 }
 
-/// The rows that index entries point at. An entry and its row have the same snapshot, so a missing
-/// row means that index and table disagree.
+/// An entry and its row have the same snapshot, so a missing row means that index and table disagree.
+pub(super) fn missing_row(index: &IndexCodec) -> SqlError {
+    let message = format!("index \"{}\" points at a row that does not exist", index.name);
+    SqlError::new(crate::SqlState::INDEX_CORRUPTED, message)
+}
+
+/// The rows that index entries point at.
 async fn fetch_rows(
     view: &ReadView,
     codec: &TableCodec,
@@ -224,13 +248,7 @@ async fn fetch_rows(
         .collect::<Result<Vec<_>>>()?;
     let rows = view.get_many(&keys).await.map_err(txn_error)?;
     for (key, row) in keys.iter().zip(rows) {
-        let row = row.ok_or_else(|| {
-            SqlError::new(
-                crate::SqlState::INDEX_CORRUPTED,
-                format!("index \"{}\" points at a row that does not exist", index.name),
-            )
-        })?;
-        out.push(key, &row);
+        out.push(key, &row.ok_or_else(|| missing_row(index))?);
     }
     Ok(())
 }

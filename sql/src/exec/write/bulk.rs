@@ -87,9 +87,11 @@ impl BulkRows {
         let unique = (!codec.has_row_id()).then_some(codec.table.primary_key.0);
         self.load.push(*number, RunWrite { key, row: &self.row, unique, mark });
         for (at, index) in codec.indexes.iter().enumerate() {
-            let Some(entry) = index.entry(values, codec.key_suffix(key), eval)? else { continue };
-            let unique = entry.exclusive.then_some(index.oid.0);
-            self.load.push(*number + 1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });
+            for entry in index.entries(values, codec.key_suffix(key), eval)? {
+                let unique = entry.exclusive.then_some(index.oid.0);
+                self.load
+                    .push(*number + 1 + at, RunWrite { key: &entry.key, row: &entry.value, unique, mark });
+            }
         }
         if codec.indexes.iter().any(|index| index.exclusion.is_some()) {
             self.watched.push((self.last, Key::copy_from_slice(key), mark));

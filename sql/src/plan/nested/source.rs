@@ -181,6 +181,7 @@ pub(super) fn rank(
                 Access::Key(_) => (Rank::Key, 1.0, 1.0),
                 Access::List(list) if list.whole => (Rank::List, FEW, FEW),
                 Access::List(list) => (Rank::Columns(list.columns), FEW, FEW),
+                Access::Terms(_) => (Rank::Columns(1), FEW, FEW),
                 Access::Rows(range) | Access::Index { range, .. } if !range.equal.is_empty() => {
                     (Rank::Columns(range.equal.len()), FEW, FEW)
                 }

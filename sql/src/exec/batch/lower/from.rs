@@ -447,7 +447,8 @@ impl Lowerer {
         conditions: &[Expr],
     ) -> Result<Reached> {
         let reached = reach(codec, range, conditions, Indexes::All)?;
-        if reached.read.access.index().is_none() {
+        // Many candidates of an inverted index are fetched by a scan.
+        if reached.read.access.index().is_none() || matches!(reached.read.access, Access::Terms(_)) {
             return Ok(reached);
         }
         let (env, client) = (&self.env, self.client.clone());

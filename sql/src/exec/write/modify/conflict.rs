@@ -36,7 +36,7 @@ impl Change<'_, '_> {
         }
         for at in 0..self.codec().indexes.len() {
             let index = &self.codec().indexes[at];
-            if !handles(index.oid) || index.successor().is_some() {
+            if !handles(index.oid) || !(index.unique || index.exclusion.is_some()) {
                 continue;
             }
             if let Some(candidate) = Candidate::new(codec, at, key, values, &self.eval)?

@@ -4,7 +4,7 @@ use super::Change;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::write::shared_key;
 use crate::plan::ModifyAction;
-use crate::table::{Entry, duplicate_key};
+use crate::table::{Entries, Entry, duplicate_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
@@ -21,10 +21,11 @@ impl Change<'_, '_> {
             self.insert_unique(key.clone(), row, self.codec().table.primary_key).await?;
         }
         for at in 0..self.codec().indexes.len() {
-            if let Some(entry) = self.entry(at, values, key)? {
+            for entry in self.entries(at, values, key)? {
                 self.write_entry(at, entry).await?;
                 self.admit(at, key, values).await?;
             }
+            self.spill_terms(at).await?;
         }
         Ok(())
     }
@@ -32,6 +33,19 @@ impl Change<'_, '_> {
     pub(super) fn entry(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Option<Entry>> {
         let codec = self.codec();
         codec.indexes[index].entry(values, codec.key_suffix(key), &self.eval)
+    }
+
+    fn entries(&self, index: usize, values: &[Datum], key: &[u8]) -> Result<Entries> {
+        let codec = self.codec();
+        codec.indexes[index].entries(values, codec.key_suffix(key), &self.eval)
+    }
+
+    /// The entries that a single row has in an inverted index may fill the buffer.
+    async fn spill_terms(&mut self, index: usize) -> Result<()> {
+        if self.codec().indexes[index].inverted.is_none() {
+            return Ok(());
+        }
+        Box::pin(self.cx.txn.open(self.cx.node).spill_if_needed()).await.map_err(txn_error)
     }
 
     async fn write_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
@@ -142,9 +156,10 @@ impl Change<'_, '_> {
     /// Removes a row and its index entries.
     pub(super) async fn erase(&mut self, key: &Key, old: &[Datum]) -> Result<()> {
         for at in 0..self.codec().indexes.len() {
-            if let Some(entry) = self.entry(at, old, key)? {
+            for entry in self.entries(at, old, key)? {
                 self.free_entry(at, entry).await?;
             }
+            self.spill_terms(at).await?;
         }
         self.cx.txn.open(self.cx.node).delete(key.clone());
         Ok(())
@@ -152,19 +167,38 @@ impl Change<'_, '_> {
 
     pub(super) async fn replace_entries(&mut self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<()> {
         for at in 0..self.codec().indexes.len() {
-            let (before, after) = (self.entry(at, old, key)?, self.entry(at, values, key)?);
-            let stays = before == after;
-            if !stays && let Some(before) = before {
-                self.free_entry(at, before).await?;
+            if self.codec().indexes[at].inverted.as_ref().is_some_and(|it| it.is_untouched(old, values)) {
+                continue;
             }
-            let Some(after) = after else { continue };
-            if !stays {
-                self.write_entry(at, after).await?;
+            let after = self.entries(at, values, key)?;
+            let is_indexed = !after.is_empty();
+            let (gone, new) = differences(self.entries(at, old, key)?, after);
+            let stays = new.is_empty();
+            for entry in gone {
+                self.free_entry(at, entry).await?;
             }
-            if !stays || self.changes_excluded(at, old, values)? {
+            for entry in new {
+                self.write_entry(at, entry).await?;
+            }
+            if is_indexed && (!stays || self.changes_excluded(at, old, values)?) {
                 self.admit(at, key, values).await?;
             }
+            self.spill_terms(at).await?;
         }
         Ok(())
     }
+}
+
+/// Of two lists in key order, what only the first has and what only the second has.
+fn differences(before: Entries, after: Entries) -> (Entries, Entries) {
+    let (mut gone, mut new) = (Entries::new(), Entries::new());
+    let mut after = after.into_iter().peekable();
+    for entry in before {
+        new.extend(std::iter::from_fn(|| after.next_if(|next| next.key < entry.key)));
+        if after.next_if_eq(&entry).is_none() {
+            gone.push(entry);
+        }
+    }
+    new.extend(after);
+    (gone, new)
 }

@@ -1,0 +1,83 @@
+//! The rows that have one term of an inverted index, in key order, read only where somebody asks.
+//!
+//! Each block is a scan of its own that begins at the row which is asked for. Blocks grow while their entries are used
+//! and shrink while they are jumped over, so a common term beside a rare one costs a seek for each row of the rare one.
+
+use crate::{Result, txn_error};
+use storage::engine::{Direction, Span};
+use storage::key::prefix_end;
+use txn::{KvBlock, ReadView, Scan};
+
+/// Entries of a block.
+const FEWEST: usize = 8;
+const MOST: usize = 1024;
+/// A seek takes about as long as reading so many entries.
+const SEEK_COST: usize = 16;
+/// A SERIALIZABLE transaction remembers every scan. After so many of one term, the last one goes on to the end.
+const MOST_REMEMBERED: usize = 256;
+
+/// A row is the columns' part of its key.
+#[derive(Default)]
+pub(super) struct Postings {
+    /// What stands before the row in the keys of `block`.
+    prefix: Vec<u8>,
+    block: KvBlock,
+    at: usize,
+    /// How often the block had the answer to a seek that moved.
+    uses: usize,
+    /// Entries that the block was to have.
+    ahead: usize,
+    /// No row comes behind the block.
+    ended: bool,
+    scans: usize,
+    /// The scan that goes on.
+    last: Option<Scan>,
+}
+
+impl Postings {
+    /// Those of the entries whose keys begin with `prefix`.
+    pub(super) fn of(prefix: Vec<u8>) -> Postings {
+        Postings { prefix, ..Postings::default() }
+    }
+
+    /// Rows that have been read already, in any order.
+    pub(super) fn listed(rows: &KvBlock) -> Postings {
+        let mut sorted: Vec<&[u8]> = rows.iter().map(|(row, _)| row).collect();
+        sorted.sort_unstable();
+        let mut block = KvBlock::default();
+        sorted.into_iter().for_each(|row| block.push(row, &[]));
+        Postings { block, ended: true, ..Postings::default() }
+    }
+
+    /// The row where the last seek has ended; `None`: there was none any more.
+    pub(super) fn row(&self) -> Option<&[u8]> {
+        (self.at < self.block.len()).then(|| &self.block.key(self.at)[self.prefix.len()..])
+    }
+
+    /// Goes to the first row at or behind `target`, which never goes back. `false`: that needs `read` first.
+    pub(super) fn seek(&mut self, target: &[u8]) -> bool {
+        let from = self.at;
+        while self.row().is_some_and(|row| row < target) {
+            self.at += 1;
+        }
+        self.uses += usize::from(self.at > from);
+        self.ended || self.at < self.block.len()
+    }
+
+    /// Reads a block on the way to `target`, of `most_bytes` or one entry more.
+    pub(super) async fn read(&mut self, view: &ReadView, target: &[u8], most_bytes: usize) -> Result<()> {
+        let was_used = self.uses > 2 && self.uses * SEEK_COST >= self.block.len();
+        let ahead = if was_used || self.last.is_some() { self.ahead * 2 } else { self.ahead / 2 };
+        (self.ahead, self.at, self.uses) = (ahead.clamp(FEWEST, MOST), 0, 0);
+        let mut scan = self.last.take().unwrap_or_else(|| {
+            let rest = Span { lo: [&self.prefix[..], target].concat(), hi: prefix_end(&self.prefix) };
+            view.scan(rest, Direction::Forward)
+        });
+        self.ended = !scan.next_block(self.ahead, most_bytes, &mut self.block).await.map_err(txn_error)?;
+        self.scans += 1;
+        if self.scans >= MOST_REMEMBERED && view.remembers_reads() {
+            self.last = Some(scan);
+        }
+        Ok(())
+    }
+}

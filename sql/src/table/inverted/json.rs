@@ -1,0 +1,51 @@
+//! Terms of `jsonb`.
+//!
+//! Each scalar is a term, together with the keys of the members that lead to it; arrays on the way do not count. With
+//! `jsonb_ops` so is each text that `?` finds. A number is its sign, weight and digits, so that 1.0 is 1.
+
+use super::term::{Hashed, Tag, Term, of_key};
+use crate::types::json::Json;
+use crate::types::{Numeric, NumericSign};
+
+/// The scalars of a document. One that contains it has them all.
+pub(super) fn scalars(value: &Json, found: &mut dyn FnMut(Term)) {
+    below(value, Hashed::EMPTY, found);
+}
+
+fn below(value: &Json, path: Hashed, found: &mut dyn FnMut(Term)) {
+    match value {
+        Json::Null => found(path.and(Tag::Null, &[]).term()),
+        Json::Bool(value) => found(path.and(Tag::Bool, &[u8::from(*value)]).term()),
+        Json::Number(number) => found(path.and(Tag::Number, &bytes_of(number)).term()),
+        Json::String(text) => found(path.and(Tag::Text, text.as_bytes()).term()),
+        Json::Array(items) => items.iter().for_each(|item| below(item, path, found)),
+        Json::Object(members) => {
+            members
+                .iter()
+                .for_each(|(key, value)| below(value, path.and(Tag::Member, key.as_bytes()), found));
+        }
+    }
+}
+
+fn bytes_of(number: &Numeric) -> Vec<u8> {
+    if number.digits.is_empty() {
+        return vec![];
+    }
+    let head =
+        std::iter::once(u8::from(number.sign == NumericSign::Negative)).chain(number.weight.to_be_bytes());
+    head.chain(number.digits.iter().flat_map(|digit| digit.to_be_bytes())).collect()
+}
+
+/// What `?` finds in a document.
+pub(super) fn keys(value: &Json, found: &mut dyn FnMut(Term)) {
+    let mut if_text = |value: &Json| {
+        if let Json::String(text) = value {
+            found(of_key(text));
+        }
+    };
+    match value {
+        Json::Object(members) => members.iter().for_each(|(key, _)| found(of_key(key))),
+        Json::Array(items) => items.iter().for_each(if_text),
+        scalar => if_text(scalar),
+    }
+}

@@ -1,0 +1,34 @@
+//! What text search and trigram operators ask of the terms of a text.
+
+use super::Search;
+use super::term::{KEPT_OF_LEXEME, Term, of_lexeme};
+use crate::kernels::trigram::{self, Trigram};
+use crate::types::textsearch::Query;
+
+/// `@@`. Weights, distances and words that must be missing are left to the check of each candidate.
+pub(super) fn matching(column: u8, query: &Query) -> Search {
+    match query {
+        Query::Word { word, prefix: false, .. } => Search::Term(column, of_lexeme(word)),
+        Query::Word { word, prefix: true, .. } => {
+            Search::Prefix(column, word.bytes().take(KEPT_OF_LEXEME).collect())
+        }
+        Query::Not(_) => Search::Everything,
+        Query::And(a, b) | Query::Phrase(a, b, _) => Search::all([matching(column, a), matching(column, b)]),
+        Query::Or(a, b) => Search::any([matching(column, a), matching(column, b)]),
+    }
+}
+
+/// `LIKE` and `ILIKE`.
+pub(super) fn like(column: u8, pattern: &str) -> Search {
+    Search::all(each(column, trigram::of_pattern(pattern)))
+}
+
+/// `%`, `<%` and `<<%`.
+pub(super) fn alike(column: u8, text: &str, threshold: f64) -> Search {
+    let trigrams = trigram::different(text);
+    Search::at_least(trigram::fewest_shared(trigrams.len(), threshold), each(column, trigrams).collect())
+}
+
+fn each(column: u8, trigrams: Vec<Trigram>) -> impl Iterator<Item = Search> {
+    trigrams.into_iter().map(move |trigram| Search::Term(column, Term::from_slice(&trigram)))
+}
