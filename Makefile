@@ -52,7 +52,7 @@ OLDER      ?=
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
 .PHONY: backups partition-speed regression-page test-dumps
-.PHONY: test-cluster failover partitions cluster-speed
+.PHONY: btree-cases test-cluster failover partitions cluster-speed
 
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
@@ -74,6 +74,7 @@ help: ## this list
 	@echo "make powercut       power cuts of the real binary      CUTS=$(CUTS)   about 45 minutes"
 	@echo "make sim            the deterministic simulator: disks SEEDS=$(SEEDS), several nodes CLUSTERS=$(CLUSTERS), transactions LIVES=$(LIVES)"
 	@echo "make log-cases      crash cases of log and engines     CASES=$(CASES)"
+	@echo "make btree-cases    the B+tree: 10^6 operations beside a model, CASES=$(CASES) crashes, 500 rounds of kill -9"
 	@echo "make histories      looks for the anomalies that an isolation level forbids, under kill -9, and proves that it can find some"
 	@echo "make failover       three nodes under load: kill -9, SIGSTOP, a hanging disk, rolling restarts (FAILOVER_ARGS=...), 20 minutes"
 	@echo "make partitions     histories through three nodes whose network is cut; needs root (PARTITION_ARGS=...), 5 minutes"
@@ -270,6 +271,10 @@ sim: setup
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test sim every_crash_point -- --nocapture
+
+btree-cases: setup
+	PHANTOM_OPERATIONS=1000000 PHANTOM_RUNS=20 PHANTOM_CASES=$(CASES) PHANTOM_ROUNDS=500 \
+	  $(call RUN_CARGO,test) --test btree --test kill -- --nocapture --skip lsm_
 
 grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql/syntax/tests/grammar
 	cd sql/grammar-judge && for f in statements errors; do \

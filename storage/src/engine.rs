@@ -16,6 +16,7 @@
 
 pub mod any;
 pub mod batch;
+pub mod btree;
 pub mod lsm;
 pub mod mem;
 
@@ -115,7 +116,8 @@ pub trait Engine: Send + Sync + 'static {
     /// Estimated bytes in a span of the data space.
     fn approx_bytes(&self, span: &Span) -> Result<u64>;
     /// From now on versions that no reader at or above `safe_point` can see may go, when the engine
-    /// rewrites its files. Delete markers stay: only the log removes those (`Op::Purge`).
+    /// rewrites its files. A delete marker goes only together with all older versions of its key: by the log (`Op::Purge`),
+    /// or in an engine that has them side by side.
     fn set_gc_safe_point(&self, safe_point: Ts);
     /// Gives back the disk space of a span that a batch has removed: at once where files hold nothing else, otherwise
     /// when it is worth rewriting what lies beside it.

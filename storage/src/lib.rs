@@ -4,7 +4,7 @@
 //! 1. `log` appends the raft entry that carries the write's effects and makes it durable: the only
 //!    write-ahead log there is.
 //! 2. `engine` applies those effects, with the applied index, as one atomic batch (`engine::batch`);
-//!    `engine::lsm` (RocksDB) keeps them on disk, `engine::mem` is the oracle of the tests.
+//!    `engine::lsm` (RocksDB) and `engine::btree` keep them on disk, `engine::mem` is the oracle of the tests.
 //! 3. `mvcc` is the shape of a versioned key: user key, then the inverted timestamp.
 //! 4. `key` encodes columns so that bytes sort as values do; `row` is the row format `row1`.
 //! 5. `kvf` is the sorted export file, in which a snapshot arrives at another node.

@@ -1,4 +1,4 @@
-//! kill -9 of a process that writes through the engine on disk: what is left is a prefix of its
+//! kill -9 of a process that writes through an engine on disk: what is left is a prefix of its
 //! turns, in both spaces and with the apply state of that prefix, and no older than what `persisted`
 //! had answered.
 
@@ -6,12 +6,16 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 
 use rand::{Rng, SeedableRng};
+use storage::engine::btree::{BtreeEngine, BtreeOptions};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::vfs::RealVfs;
 
 const RANGE: RangeId = RangeId(2);
+/// Unless `PHANTOM_ROUNDS` asks for more.
 const ROUNDS: u32 = 8;
 /// Tells the child its directory.
 const DIRECTORY: &str = "PHANTOMDB_KILL_TEST_DIRECTORY";
@@ -21,6 +25,18 @@ const OPTIONS: LsmOptions = LsmOptions {
     background_jobs: 2,
     open_files: usize::MAX,
 };
+
+fn lsm(dir: &Path) -> LsmEngine {
+    LsmEngine::open(dir, &OPTIONS).unwrap()
+}
+
+/// With so little memory that pages are written between checkpoints, too.
+fn btree(dir: &Path) -> BtreeEngine {
+    let options = BtreeOptions { cache_bytes: 1 << 20, dirty_bytes: 16 << 10, page_bytes: 4096 };
+    let engine = BtreeEngine::open(Arc::new(RealVfs), dir, &options).unwrap();
+    engine.check().unwrap();
+    engine
+}
 
 /// The effects of turn `i`.
 fn turn(i: u64) -> WriteBatch {
@@ -56,7 +72,7 @@ fn expected(i: u64) -> [Contents; 2] {
     spaces
 }
 
-fn contents(engine: &LsmEngine, space: Space) -> Contents {
+fn contents(engine: &impl Engine, space: Space) -> Contents {
     let snapshot = engine.snapshot();
     let mut iter = snapshot.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block).unwrap();
     let mut out = Contents::new();
@@ -68,16 +84,25 @@ fn contents(engine: &LsmEngine, space: Space) -> Contents {
     out
 }
 
-fn applied(engine: &LsmEngine) -> u64 {
+fn applied(engine: &impl Engine) -> u64 {
     engine.snapshot().state(RANGE).unwrap().map_or(0, |state| state.applied)
 }
 
-/// Not a test of its own: the process that is killed. It writes until then and tells on its output
-/// what it believes to be durable.
+/// Not tests of their own: the processes that are killed.
 #[test]
-fn child() {
+fn lsm_child() {
+    child(lsm);
+}
+
+#[test]
+fn btree_child() {
+    child(btree);
+}
+
+/// Writes until it is killed, and tells on its output what it believes to be durable.
+fn child<E: Engine>(open: fn(&Path) -> E) {
     let Some(dir) = std::env::var_os(DIRECTORY) else { return };
-    let engine = LsmEngine::open(Path::new(&dir), &OPTIONS).unwrap();
+    let engine = open(Path::new(&dir));
     let mut out = std::io::stdout();
     for i in applied(&engine) + 1.. {
         engine.apply(&[(RANGE, &turn(i), ApplyState { applied: i, term: 1 })]).unwrap();
@@ -92,12 +117,22 @@ fn child() {
 }
 
 #[test]
-fn a_killed_process_leaves_a_prefix() {
+fn lsm_leaves_a_prefix() {
+    a_killed_process_leaves_a_prefix("lsm_child", lsm);
+}
+
+#[test]
+fn btree_leaves_a_prefix() {
+    a_killed_process_leaves_a_prefix("btree_child", btree);
+}
+
+fn a_killed_process_leaves_a_prefix<E: Engine>(child: &str, open: fn(&Path) -> E) {
+    let rounds = std::env::var("PHANTOM_ROUNDS").map_or(ROUNDS, |rounds| rounds.parse().expect("a number"));
     let dir = tempfile::tempdir().unwrap();
     let mut rng = rand::rngs::SmallRng::seed_from_u64(3);
-    for round in 0..ROUNDS {
-        let persisted = run_and_kill(dir.path(), rng.random_range(1..60));
-        let engine = LsmEngine::open(dir.path(), &OPTIONS).unwrap();
+    for round in 0..rounds {
+        let persisted = run_and_kill(child, dir.path(), rng.random_range(1..60));
+        let engine = open(dir.path());
         let i = applied(&engine);
         assert!(i >= persisted, "round {round}: turn {persisted} was durable, {i} is left");
         for space in [Space::Data, Space::Intent] {
@@ -108,9 +143,9 @@ fn a_killed_process_leaves_a_prefix() {
 }
 
 /// Kills the child after `lines` lines; answers the last durable turn it told of.
-fn run_and_kill(dir: &Path, lines: usize) -> u64 {
+fn run_and_kill(test: &str, dir: &Path, lines: usize) -> u64 {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "child", "--nocapture"]).env(DIRECTORY, dir).stdout(Stdio::piped());
+    command.args(["--exact", test, "--nocapture"]).env(DIRECTORY, dir).stdout(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let told = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
     let mut numbers = told.filter_map(|line| line.strip_prefix("persisted ")?.parse().ok());

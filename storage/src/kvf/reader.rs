@@ -133,7 +133,7 @@ impl KvfReader {
     fn read_block(&self, i: usize) -> Result<Vec<u8>> {
         let place = &self.index[i];
         let frame = self.read(place.offset, place.len)?;
-        read_frame(&frame).map_err(|what| self.corruption(what))
+        read_frame(&frame).map_err(|what| self.corruption(&format!("{what}, at offset {}", place.offset)))
     }
 
     fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>> {

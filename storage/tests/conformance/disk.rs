@@ -7,7 +7,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::path::Path;
 use storage::engine::lsm::{LsmEngine, LsmOptions};
-use storage::engine::{AnyEngine, ApplyState, Engine, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::engine::{ApplyState, Engine, Iter, ReadMode, Snapshot, Space, Span, WriteBatch};
 use storage::{Error, Ts};
 
 /// The disk gets back what a removed span took, and nothing beside the span goes.
@@ -78,7 +78,7 @@ fn lsm_closes_without_loss() {
     };
     let dir = tempfile::tempdir().unwrap();
     for i in 1..4 {
-        let engine = AnyEngine::from(LsmEngine::open(dir.path(), &options).unwrap());
+        let engine = LsmEngine::open(dir.path(), &options).unwrap();
         let state = ApplyState { applied: i, term: 1 };
         if i > 1 {
             assert_eq!(engine.ranges().unwrap(), [(RANGES[0], ApplyState { applied: i - 1, term: 1 })]);
@@ -138,7 +138,7 @@ fn lsm_reports_flipped_bits() {
     };
     let dir = tempfile::tempdir().unwrap();
     let good = dir.path().join("good");
-    let engine = AnyEngine::from(LsmEngine::open(&good, &options).unwrap());
+    let engine = LsmEngine::open(&good, &options).unwrap();
     let mut checkpoints = vec![dump(&engine.snapshot())];
     for i in 1..4 {
         let mut batch = WriteBatch::new();

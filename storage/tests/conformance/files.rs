@@ -7,13 +7,13 @@ use storage::engine::{ApplyState, Engine, Snapshot, Space, WriteBatch};
 
 /// The entries of a staged file are there with the state of the batch that loads it, over and beside what
 /// is in memory, and once more after a crash that lost the state.
-fn loading(mut subject: Subject) {
+fn loading<E: Engine>(mut subject: Subject<E>) {
     let mut batch = WriteBatch::new();
     batch.put(Space::Data, &versioned(1, 5), b"in memory");
     apply(&subject.engine, &vec![(RANGES[0], batch, ApplyState { applied: 1, term: 1 })]);
     let before = subject.engine.snapshot();
     let keys: Vec<_> = (0..7).flat_map(|n| (1..200).rev().map(move |ts| versioned(n, ts))).collect();
-    let stage = |subject: &Subject, keys: &[Vec<u8>]| {
+    let stage = |subject: &Subject<E>, keys: &[Vec<u8>]| {
         subject
             .engine
             .stage(Space::Data, &mut |file| keys.iter().try_for_each(|key| file.add(key, b"loaded")))
@@ -23,7 +23,7 @@ fn loading(mut subject: Subject) {
     let mut batch = WriteBatch::new();
     batch.load(Space::Data, &name);
     let state = ApplyState { applied: 2, term: 1 };
-    let load = |subject: &Subject| {
+    let load = |subject: &Subject<E>| {
         apply(&subject.engine, &vec![(RANGES[0], batch.clone(), state)]);
         let snapshot = subject.engine.snapshot();
         assert_eq!(snapshot.state(RANGES[0]).unwrap(), Some(state));
@@ -69,4 +69,9 @@ fn mem_loading() {
 #[test]
 fn lsm_loading() {
     loading(Subject::lsm(16 << 20));
+}
+
+#[test]
+fn btree_loading() {
+    loading(Subject::btree(256));
 }

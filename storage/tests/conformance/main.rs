@@ -2,7 +2,7 @@
 //!
 //! `subject` is an engine that can be crashed, and the model of what it must hold. `operations` runs both
 //! side by side, `versions` reads and collects rows by timestamp, `files` loads staged files, and `disk` is
-//! what only an engine on disk can do wrong.
+//! what only the LSM can do wrong. The B+tree has such tests in `../btree`.
 
 mod disk;
 mod files;

@@ -6,9 +6,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use storage::Ts;
-use storage::engine::{
-    AnyEngine, AnySnapshot, ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch,
-};
+use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
 
 /// Keys of a small alphabet, of all lengths from 0: prefixes of one another, too.
 fn random_key(rng: &mut SmallRng) -> Vec<u8> {
@@ -42,7 +40,7 @@ fn random_turn(rng: &mut SmallRng, applied: &mut u64) -> Turn {
     turn
 }
 
-fn check_point_reads(rng: &mut SmallRng, snapshot: &AnySnapshot, model: &Model) {
+fn check_point_reads(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
     for _ in 0..20 {
         let key = random_key(rng);
         for space in [Space::Data, Space::Intent] {
@@ -52,7 +50,7 @@ fn check_point_reads(rng: &mut SmallRng, snapshot: &AnySnapshot, model: &Model) 
     }
 }
 
-fn check_spans(rng: &mut SmallRng, snapshot: &AnySnapshot, model: &Model) {
+fn check_spans(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
     for _ in 0..10 {
         let span = Span { lo: random_key(rng), hi: random_key(rng) };
         let inside = |k: &[u8]| k >= &span.lo[..] && (span.hi.is_empty() || k < &span.hi[..]);
@@ -78,12 +76,12 @@ fn check_spans(rng: &mut SmallRng, snapshot: &AnySnapshot, model: &Model) {
 }
 
 /// Random turns, snapshots kept over later turns, checkpoints and crashes, against a model.
-fn random_operations(mut subject: Subject, seed: u64, turns: usize) {
+fn random_operations(mut subject: Subject<impl Engine>, seed: u64, turns: usize) {
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut applied = 0;
     // The model after every turn; a crash goes back to one of them.
     let mut history = vec![Model::default()];
-    let mut kept: Vec<(AnySnapshot, Model)> = vec![];
+    let mut kept: Vec<(_, Model)> = vec![];
     let mut persisted = BTreeMap::new();
     for _ in 0..turns {
         let turn = random_turn(&mut rng, &mut applied);
@@ -126,7 +124,7 @@ fn random_operations(mut subject: Subject, seed: u64, turns: usize) {
 }
 
 /// Persisted never runs ahead of applied and never goes back.
-fn check_persisted(engine: &AnyEngine, model: &Model, before: &mut BTreeMap<RangeId, u64>) {
+fn check_persisted(engine: &impl Engine, model: &Model, before: &mut BTreeMap<RangeId, u64>) {
     for range in RANGES {
         let Some(state) = engine.persisted(range).unwrap() else { continue };
         let last = before.insert(range, state.applied).unwrap_or(0);
@@ -135,7 +133,7 @@ fn check_persisted(engine: &AnyEngine, model: &Model, before: &mut BTreeMap<Rang
     }
 }
 
-fn check_checkpoint(engine: &AnyEngine, model: &Model) {
+fn check_checkpoint(engine: &impl Engine, model: &Model) {
     for range in RANGES {
         assert_eq!(engine.persisted(range).unwrap(), model.states.get(&range).copied());
     }
@@ -153,9 +151,15 @@ fn lsm_random_operations() {
     (2..5).for_each(|seed| random_operations(Subject::lsm(256 << 10), seed, 300));
 }
 
+#[test]
+fn btree_random_operations() {
+    random_operations(Subject::btree(256), 1, 300);
+    random_operations(Subject::btree(8192), 2, 300);
+}
+
 /// An engine that crashes after every step, and gets the turns that it lost again, as a node's log brings
 /// them: turns, loaded files, removed spans, checkpoints and rewriting in any order.
-fn recovers_by_replay(mut subject: Subject, seed: u64, steps: u64) {
+fn recovers_by_replay(mut subject: Subject<impl Engine>, seed: u64, steps: u64) {
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut turns: Vec<Turn> = vec![];
     let mut model = Model::default();
@@ -239,8 +243,15 @@ fn lsm_recovers_by_replay() {
     eprintln!("engine on disk: {} crashes", runs * 40);
 }
 
+#[test]
+fn btree_recovers_by_replay() {
+    let runs = long_run(5, 1000);
+    (0..runs).for_each(|seed| recovers_by_replay(Subject::btree(256 << (seed % 6)), seed, 100));
+    eprintln!("B+tree: {} crashes", runs * 100);
+}
+
 /// Keys of 0 bytes and 64 KiB, values of megabytes, batches of nothing.
-fn extremes(mut subject: Subject) {
+fn extremes<E: Engine>(mut subject: Subject<E>) {
     let long = vec![7; 64 << 10];
     let big = vec![8; 16 << 20];
     let mut batch = WriteBatch::new();
@@ -251,7 +262,7 @@ fn extremes(mut subject: Subject) {
     let state = ApplyState { applied: 1, term: 1 };
     apply(&subject.engine, &vec![(RANGES[0], batch, state)]);
     apply(&subject.engine, &vec![]);
-    let check = |subject: &Subject| {
+    let check = |subject: &Subject<E>| {
         let snapshot = subject.engine.snapshot();
         for space in [Space::Data, Space::Intent] {
             assert_eq!(snapshot.get(space, b"", ReadMode::Block).unwrap().as_deref(), Some(&b""[..]));
@@ -283,4 +294,9 @@ fn mem_extremes() {
 fn lsm_extremes() {
     // So large that nothing is flushed before the checkpoint.
     extremes(Subject::lsm(256 << 20));
+}
+
+#[test]
+fn btree_extremes() {
+    extremes(Subject::btree(8192));
 }

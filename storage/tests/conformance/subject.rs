@@ -3,51 +3,69 @@
 use crate::RANGES;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
+use storage::engine::btree::{BtreeEngine, BtreeOptions};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::mem::MemEngine;
-use storage::engine::{
-    AnyEngine, AnySnapshot, ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch,
-};
+use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
+use storage::vfs::SimVfs;
 
 /// An engine with the means to crash it.
-pub(crate) struct Subject {
-    pub(crate) engine: AnyEngine,
-    dir: tempfile::TempDir,
-    generation: u32,
-    options: Option<LsmOptions>,
+pub(crate) struct Subject<E> {
+    pub(crate) engine: E,
+    /// Makes of the engine what is left of it after a crash.
+    crash: Box<dyn FnMut(&mut E) + Send + Sync>,
 }
 
-impl Subject {
-    pub(crate) fn mem() -> Subject {
-        let dir = tempfile::tempdir().unwrap();
-        Subject { engine: MemEngine::new().into(), dir, generation: 0, options: None }
+impl<E> Subject<E> {
+    pub(crate) fn crash(&mut self) {
+        (self.crash)(&mut self.engine);
     }
+}
 
-    /// A small database: memtables of 64 KiB put flush boundaries everywhere.
-    pub(crate) fn lsm(write_buffer_bytes: usize) -> Subject {
+impl Subject<MemEngine> {
+    pub(crate) fn mem() -> Self {
+        Subject { engine: MemEngine::new(), crash: Box::new(|engine| engine.crash()) }
+    }
+}
+
+impl Subject<LsmEngine> {
+    /// A small database: memtables of 64 KiB put flush boundaries everywhere. Its crash is a copy of its files taken
+    /// while it runs, opened in its place.
+    pub(crate) fn lsm(write_buffer_bytes: usize) -> Self {
         let options = LsmOptions {
             cache_bytes: 8 << 20,
             write_buffer_bytes,
             background_jobs: 2,
             open_files: usize::MAX,
         };
-        let dir = tempfile::tempdir().unwrap();
-        let engine = LsmEngine::open(&dir.path().join("0"), &options).unwrap().into();
-        Subject { engine, dir, generation: 0, options: Some(options) }
+        let (dir, mut generation) = (tempfile::tempdir().unwrap(), 0);
+        let engine = LsmEngine::open(&dir.path().join("0"), &options).unwrap();
+        let crash = move |engine: &mut LsmEngine| {
+            let from = dir.path().join(generation.to_string());
+            generation += 1;
+            let to = dir.path().join(generation.to_string());
+            copy_consistently(&from, &to);
+            *engine = LsmEngine::open(&to, &options).unwrap();
+        };
+        Subject { engine, crash: Box::new(crash) }
     }
+}
 
-    /// What is left after the process was killed. For the engine on disk: a copy of its files taken
-    /// while it runs, opened in its place.
-    pub(crate) fn crash(&mut self) {
-        if let AnyEngine::Mem(engine) = &self.engine {
-            return engine.crash();
-        }
-        let from = self.dir.path().join(self.generation.to_string());
-        self.generation += 1;
-        let to = self.dir.path().join(self.generation.to_string());
-        copy_consistently(&from, &to);
-        let options = self.options.expect("an engine on disk has options");
-        self.engine = LsmEngine::open(&to, &options).unwrap().into();
+impl Subject<BtreeEngine> {
+    /// On a simulated disk, with memory for 256 pages. Its crash is a power cut.
+    pub(crate) fn btree(page_bytes: usize) -> Self {
+        let options = BtreeOptions { page_bytes, ..BtreeOptions::within(256 * page_bytes) };
+        let open = move |vfs: &SimVfs| {
+            BtreeEngine::open(Arc::new(vfs.clone()), Path::new("/tree"), &options).unwrap()
+        };
+        let mut vfs = SimVfs::new(page_bytes as u64);
+        let engine = open(&vfs);
+        let crash = move |engine: &mut BtreeEngine| {
+            vfs = vfs.power_cut();
+            *engine = open(&vfs);
+        };
+        Subject { engine, crash: Box::new(crash) }
     }
 }
 
@@ -106,7 +124,7 @@ impl Model {
     }
 }
 
-pub(crate) fn apply(engine: &AnyEngine, turn: &Turn) {
+pub(crate) fn apply(engine: &impl Engine, turn: &Turn) {
     let turn: Vec<_> = turn.iter().map(|(range, batch, state)| (*range, batch, *state)).collect();
     engine.apply(&turn).unwrap();
 }
@@ -116,7 +134,7 @@ pub(crate) fn whole() -> Span {
 }
 
 /// Everything a snapshot shows, read forwards and backwards.
-pub(crate) fn dump(snapshot: &AnySnapshot) -> Model {
+pub(crate) fn dump(snapshot: &impl Snapshot) -> Model {
     let mut model = Model::default();
     for space in [Space::Data, Space::Intent] {
         let entries = forwards(snapshot, space, &whole());
@@ -131,7 +149,7 @@ pub(crate) fn dump(snapshot: &AnySnapshot) -> Model {
     model
 }
 
-pub(crate) fn forwards(snapshot: &AnySnapshot, space: Space, span: &Span) -> Vec<(Vec<u8>, Vec<u8>)> {
+pub(crate) fn forwards(snapshot: &impl Snapshot, space: Space, span: &Span) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut iter = snapshot.iter(space, span, ReadMode::Block).unwrap();
     let mut out = vec![];
     let mut more = iter.seek_ge(&span.lo).unwrap();
@@ -142,7 +160,7 @@ pub(crate) fn forwards(snapshot: &AnySnapshot, space: Space, span: &Span) -> Vec
     out
 }
 
-pub(crate) fn backwards(snapshot: &AnySnapshot, space: Space, span: &Span) -> Vec<(Vec<u8>, Vec<u8>)> {
+pub(crate) fn backwards(snapshot: &impl Snapshot, space: Space, span: &Span) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut iter = snapshot.iter(space, span, ReadMode::Block).unwrap();
     let mut out = vec![];
     // Above every key of the tests.

@@ -6,9 +6,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use storage::engine::mem::MemEngine;
-use storage::engine::{
-    AnyEngine, AnySnapshot, ApplyState, Engine, ReadMode, Snapshot, Space, Span, WriteBatch,
-};
+use storage::engine::{ApplyState, Engine, ReadMode, Snapshot, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag, Version};
 use storage::{Error, Ts};
 
@@ -26,10 +24,10 @@ pub(crate) fn version(row: Option<&[u8]>) -> Vec<u8> {
 }
 
 /// Reads at a timestamp against the model, on fresh and on old snapshots, from two threads.
-fn reads_at_a_timestamp(subject: &Subject) {
+fn reads_at_a_timestamp(subject: &Subject<impl Engine>) {
     let mut rng = SmallRng::seed_from_u64(9);
     let mut model: BTreeMap<(u8, u64), Vec<u8>> = BTreeMap::new();
-    let mut kept: Vec<(AnySnapshot, BTreeMap<(u8, u64), Vec<u8>>)> = vec![];
+    let mut kept: Vec<(_, BTreeMap<(u8, u64), Vec<u8>>)> = vec![];
     for i in 1..600u64 {
         let mut batch = WriteBatch::new();
         let (n, value) = (rng.random_range(0..7), version(Some(&i.to_le_bytes())));
@@ -54,7 +52,7 @@ fn reads_at_a_timestamp(subject: &Subject) {
     }
 }
 
-fn check_reads(rng: &mut SmallRng, snapshot: &AnySnapshot, model: &BTreeMap<(u8, u64), Vec<u8>>) {
+fn check_reads(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &BTreeMap<(u8, u64), Vec<u8>>) {
     for _ in 0..4 {
         let (n, ts) = (rng.random_range(0..8), rng.random_range(0..700));
         let user_key = [3, n, 0];
@@ -81,9 +79,14 @@ fn lsm_reads_at_a_timestamp() {
     reads_at_a_timestamp(&Subject::lsm(256 << 10));
 }
 
+#[test]
+fn btree_reads_at_a_timestamp() {
+    reads_at_a_timestamp(&Subject::btree(256));
+}
+
 /// Readers beside the writer: a point read through a fresh snapshot never misses what was applied
 /// before the snapshot was taken, and never sees half a turn.
-fn readers_beside_the_writer(subject: &Subject, turns: u64) {
+fn readers_beside_the_writer(subject: &Subject<impl Engine>, turns: u64) {
     let done = std::sync::atomic::AtomicU64::new(0);
     let order = std::sync::atomic::Ordering::SeqCst;
     std::thread::scope(|s| {
@@ -127,9 +130,14 @@ fn lsm_readers_beside_the_writer() {
     readers_beside_the_writer(&Subject::lsm(1 << 20), 10_000);
 }
 
+#[test]
+fn btree_readers_beside_the_writer() {
+    readers_beside_the_writer(&Subject::btree(512), 10_000);
+}
+
 /// Collected garbage is invisible at or above the safe point, wherever flushes put the versions.
-fn garbage(subject: &Subject) {
-    let compact = |engine: &AnyEngine| {
+fn garbage<E: Engine>(subject: &Subject<E>) {
+    let compact = |engine: &E| {
         engine.checkpoint().unwrap();
         engine.compact(&whole()).unwrap();
     };
@@ -153,7 +161,10 @@ fn garbage(subject: &Subject) {
             let snapshot = subject.engine.snapshot();
             for (n, ts) in (0..7).flat_map(|n| (safe_point..=i).map(move |ts| (n, ts))) {
                 let found = snapshot.get_le_ts(&[3, n, 0], Ts(ts), ReadMode::Block).unwrap();
+                // A delete marker that hides nothing any more may have gone.
+                let may_go = |ts: u64, value: &[u8]| ts <= safe_point && value == version(None);
                 let expected = model.range((n, 0)..=(n, ts)).next_back();
+                let expected = expected.filter(|((_, ts), value)| found.is_some() || !may_go(*ts, value));
                 let expected = expected.map(|((_, ts), value)| (*ts, value.clone()));
                 assert_eq!(found.map(|(ts, value)| (ts.0, value.to_vec())), expected);
             }
@@ -180,12 +191,18 @@ fn lsm_garbage() {
 }
 
 #[test]
+fn btree_garbage() {
+    garbage(&Subject::btree(256));
+    garbage(&Subject::btree(8192));
+}
+
+#[test]
 fn mem_garbage() {
     garbage(&Subject::mem());
 }
 
 /// Older versions lie in files, in memory and in the purge's own turn.
-fn purges(subject: &Subject) {
+fn purges(subject: &Subject<impl Engine>) {
     let mut applied = 0;
     let mut step = |batch| {
         applied += 1;
@@ -216,6 +233,11 @@ fn lsm_purges() {
 }
 
 #[test]
+fn btree_purges() {
+    purges(&Subject::btree(256));
+}
+
+#[test]
 fn mem_purges() {
     purges(&Subject::mem());
 }
@@ -227,7 +249,7 @@ fn mem_drops_only_what_a_crash_does_not_bring_back() {
     batch.put(Space::Data, &versioned(1, 1), &version(Some(b"row")));
     batch.put(Space::Data, &versioned(1, 2), &version(None));
     engine.apply(&[(RANGES[0], &batch, ApplyState { applied: 1, term: 1 })]).unwrap();
-    let versions = || forwards(&AnyEngine::from(engine.clone()).snapshot(), Space::Data, &whole()).len();
+    let versions = || forwards(&engine.snapshot(), Space::Data, &whole()).len();
     engine.set_gc_safe_point(Ts(2));
     assert_eq!(versions(), 2, "neither is durable");
     engine.checkpoint().unwrap();
