@@ -35,6 +35,10 @@ CASES      ?= 100000
 BENCH_ARGS ?=
 TPCH_ARGS  ?=
 TPCC_ARGS  ?=
+EVENT_ARGS ?=
+MIXED_ARGS ?=
+DOCUMENT_ARGS ?=
+COLUMNAR_ARGS ?=
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
@@ -51,6 +55,7 @@ OLDER      ?=
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
+.PHONY: bench-events bench-mixed bench-documents columnar-diff
 .PHONY: backups partition-speed regression-page test-dumps
 .PHONY: btree-cases test-cluster failover partitions cluster-speed
 
@@ -81,6 +86,10 @@ help: ## this list
 	@echo "make cluster-speed  three nodes beside PostgreSQL 15 with two standbys; TPC-H on followers (SPEED_ARGS=...), 10 minutes"
 	@echo "make backups        restores to random seconds and after kill -9, from a folder and S3 (BACKUP_ARGS=...), 25 minutes"
 	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
+	@echo "make bench-events   43 queries over 10 million events beside DuckDB: quiet, restarted, beside a writer (EVENT_ARGS=...)"
+	@echo "make bench-mixed    TPC-C alone and beside a stream of analytic queries (MIXED_ARGS=...)"
+	@echo "make bench-documents  @> over a million jsonb documents with a GIN index, beside PostgreSQL 15 (DOCUMENT_ARGS=...)"
+	@echo "make columnar-diff  100,000 generated queries from columns and from rows, under changes, DDL and kill -9 (COLUMNAR_ARGS=...)"
 	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
 	@echo "make online-ddl     indexes on 5 million rows beside writers, and kill -9 in the middle"
@@ -137,7 +146,7 @@ test: ## everything CI runs
 	@echo "  26 min  RocksDB, clippy and the release build, all targets, warnings are errors"
 	@echo "  12 min  unit, property, golden and model tests of every crate"
 	@echo "   2 min  SQL suites on the built binary, on both executors"
-	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups"
+	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups, columns against rows"
 	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@echo "   1 min  a dump of PostgreSQL 15 with partitions, inheritance, triggers and views, there and back"
@@ -170,6 +179,7 @@ test-smoke:
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
 	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
+	$(REL)/columnar-diff --binary $(PHANTOMDB) --queries 900 --starts 3 --seed 1
 
 test-cluster:
 	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
@@ -210,6 +220,18 @@ bench-tpch: build
 
 bench-tpcc: build
 	$(REL)/tpcc --binary $(PHANTOMDB) $(TPCC_ARGS)
+
+bench-events: build
+	$(REL)/analytics events --binary $(PHANTOMDB) $(EVENT_ARGS)
+
+bench-mixed: build
+	$(REL)/analytics mixed --binary $(PHANTOMDB) $(MIXED_ARGS)
+
+bench-documents: build
+	$(REL)/analytics documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
+
+columnar-diff: build
+	$(REL)/columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
 
 bench-cliffs: build
 	$(REL)/cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)

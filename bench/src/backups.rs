@@ -25,4 +25,4 @@ pub mod store;
 mod rig;
 
 pub use rig::{Data, Rig};
-use rig::{megabytes, remove, say, size_of_folder, timed};
+use rig::{megabytes, remove, say, timed};

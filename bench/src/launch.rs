@@ -3,7 +3,7 @@
 //! [`phantomdb`] and [`postgres`] know the command lines, [`node`] is either of them for rigs that start it again and
 //! again; a [`Server`] is the running process tree. Dropping it kills the tree, so that a failed test leaves nothing
 //! behind. [`cluster`] is several nodes of PhantomDB, on loopback or in the namespaces of a [`network`]; [`http`] asks
-//! a node how it is. [`s3`] is an object store for backups.
+//! a node how it is, and [`running`] is one node with its metrics and files. [`s3`] is an object store for backups.
 
 pub mod cluster;
 pub mod http;
@@ -11,6 +11,7 @@ pub mod network;
 pub mod node;
 pub mod phantomdb;
 pub mod postgres;
+pub mod running;
 pub mod s3;
 
 use std::io;

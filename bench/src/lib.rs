@@ -15,13 +15,17 @@
 //! - [`refusal`] tells what a client may conclude from an error.
 //! - [`dialog`] sends scripted protocol messages and shows the answers; `src/bin/protocol-diff.rs` compares two servers.
 //! - [`tpch`] runs TPC-H's queries on several engines; `src/bin/tpch.rs` is its program.
+//! - [`analytics`] times queries over a wide table, beside TPC-C and over documents; `src/bin/analytics.rs` runs it.
+//! - [`columnar`] compares the columnar path with the row path; `src/bin/columnar-diff.rs` runs it.
 //! - `src/bin/online-ddl.rs` builds indexes beside writers, `src/bin/ddl-speed.rs` times small definitions.
 //! - `src/bin/partitions.rs` times a table of many partitions, and PL/pgSQL in queries.
 //! - `src/bin/cliffs.rs` repeats work that leaves garbage behind.
 //! - `src/bin/with-server.rs` runs any command beside a fresh server or cluster.
 
+pub mod analytics;
 pub mod backups;
 pub mod cancels;
+pub mod columnar;
 pub mod cpu;
 pub mod dialog;
 pub mod failover;

@@ -58,6 +58,12 @@ pub fn median<T>(runs: &[T], field: impl Fn(&T) -> f64) -> f64 {
     }
 }
 
+/// A line of a report, at once: a run that is cut short has told what it found so far.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+pub fn say(line: &str) {
+    println!("{line}");
+}
+
 /// A table for people.
 pub fn table(subject: &str, peer: &str, rows: &[Row]) -> String {
     let mut out = format!(

@@ -1,8 +1,8 @@
 //! TPC-H: the same 22 queries on several engines, in turns, with their rows compared.
 //!
 //! - [`data`] makes the files and loads the servers. [`peer`] is an engine that answers queries.
-//! - [`compare`] tells whether two answers are the same. [`table`] prints medians and ratios.
-//! - `src/bin/tpch.rs` puts them together. Queries and tables stand in `bench/tpch`.
+//! - [`compare`] tells whether two answers are the same. [`table`] prints times and ratios.
+//! - `src/bin/tpch.rs` puts them together in a [`crate::analytics::contest`]. Queries and tables stand in `bench/tpch`.
 
 pub mod compare;
 pub mod data;
@@ -10,11 +10,21 @@ pub mod peer;
 pub mod table;
 
 /// One query.
+#[derive(Clone, Copy)]
 pub struct Query {
     /// `q01`.
     pub name: &'static str,
     /// Its text.
     pub sql: &'static str,
+}
+
+/// The queries of a file in which each follows a line `-- name: what it asks`, and an empty line ends it.
+pub fn queries_of(file: &'static str) -> Vec<Query> {
+    let query = |text: &'static str| {
+        let (heading, sql) = text.strip_prefix("-- ")?.split_once('\n')?;
+        Some(Query { name: heading.split_once(':')?.0, sql })
+    };
+    file.split("\n\n").map(|text| query(text).expect("every query of our files has its heading")).collect()
 }
 
 macro_rules! queries {

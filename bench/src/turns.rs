@@ -1,6 +1,7 @@
 //! pgbench on two sides in turns, so that what else the machine does hits both alike.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use sqllogic::wire::{Target, Wire, WireError};
@@ -82,4 +83,23 @@ pub fn statement(target: &Target, sql: &str) -> Result<String, String> {
         Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
     };
     run().map_err(|error| format!("{sql}: {error}"))
+}
+
+/// Does `work` while `noise` is repeated on another thread; the last repetition is waited for.
+pub fn beside<T>(
+    work: impl FnOnce() -> Result<T, String>,
+    mut noise: impl FnMut() -> Result<(), String> + Send,
+) -> Result<T, String> {
+    let done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let noise = scope.spawn(|| {
+            while !done.load(Ordering::Relaxed) {
+                noise()?;
+            }
+            Ok(())
+        });
+        let result = work();
+        done.store(true, Ordering::Relaxed);
+        noise.join().expect("a client does not panic").and(result)
+    })
 }

@@ -1,6 +1,7 @@
-"""Runs queries in DuckDB or DataFusion for `tpch`: one line of JSON in, one out.
+"""Runs queries in DuckDB or DataFusion for `tpch` and `analytics`: one line of JSON in, one out.
 
 peer.py duckdb|datafusion DIRECTORY-OF-PARQUET-FILES
+peer.py duckdb FILE-IN-COPY'S-TEXT-FORM SCHEMA-FILE
 in:  {"sql": "..."}
 out: {"ms": 12.3, "rows": [["a", "1.00"], ...]} or {"error": "..."}
 """
@@ -13,13 +14,29 @@ import time
 TABLES = "region nation part supplier partsupp customer orders lineitem".split()
 
 
-def duckdb_peer(directory):
+def duckdb_file(rows, schema):
+    """The table as a database in DuckDB's own format, kept beside its rows. No query needs the key's index."""
     import duckdb
 
-    connection = duckdb.connect()
-    connection.execute(f"SET threads = {os.cpu_count()}")
-    for table in TABLES:
-        connection.execute(f"CREATE TABLE {table} AS SELECT * FROM '{directory}/{table}.parquet'")
+    path = f"{os.path.splitext(rows)[0]}-{duckdb.__version__}.duckdb"
+    if not os.path.exists(path):
+        with open(schema) as file, duckdb.connect(f"{path}.partial") as connection:
+            connection.execute(file.read().replace(" PRIMARY KEY", "").replace("CREATE", "CREATE OR REPLACE"))
+            (table,) = connection.execute("SHOW TABLES").fetchone()
+            form = r"DELIMITER '\t', NULLSTR '\N', QUOTE '', HEADER false, AUTO_DETECT false"
+            connection.execute("SET enable_progress_bar = false")
+            connection.execute(f"COPY {table} FROM '{rows}' ({form})")
+        os.rename(f"{path}.partial", path)
+    return path
+
+
+def duckdb_peer(data, schema=None):
+    import duckdb
+
+    connection = duckdb.connect(duckdb_file(data, schema), read_only=True) if schema else duckdb.connect()
+    connection.execute(f"SET threads = {os.cpu_count()}; SET enable_progress_bar = false")
+    for table in [] if schema else TABLES:
+        connection.execute(f"CREATE TABLE {table} AS SELECT * FROM '{data}/{table}.parquet'")
     return lambda sql: connection.execute(sql).fetchall()
 
 
@@ -41,15 +58,21 @@ def datafusion_peer(directory):
     return run
 
 
+def text(value):
+    if isinstance(value, bool):
+        return "t" if value else "f"
+    return None if value is None else str(value)
+
+
 def main():
-    run = {"duckdb": duckdb_peer, "datafusion": datafusion_peer}[sys.argv[1]](sys.argv[2])
+    run = {"duckdb": duckdb_peer, "datafusion": datafusion_peer}[sys.argv[1]](*sys.argv[2:])
     print(json.dumps({"ms": 0, "rows": []}), flush=True)
     for line in sys.stdin:
         try:
             began = time.perf_counter()
             rows = run(json.loads(line)["sql"])
             taken = (time.perf_counter() - began) * 1000
-            answer = {"ms": taken, "rows": [[None if v is None else str(v) for v in row] for row in rows]}
+            answer = {"ms": taken, "rows": [[text(value) for value in row] for row in rows]}
         except Exception as error:  # the query's error is the answer
             answer = {"error": str(error)}
         print(json.dumps(answer), flush=True)

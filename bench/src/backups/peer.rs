@@ -7,8 +7,9 @@ use std::time::Duration;
 use sqllogic::wire::Target;
 
 use super::command::succeed;
-use super::{Data, Rig, megabytes, say, size_of_folder, timed};
+use super::{Data, Rig, megabytes, say, timed};
 use crate::launch::postgres::{self, Postgres};
+use crate::launch::running::size_of_folder;
 use crate::turns::statement;
 
 const READY_LIMIT: Duration = Duration::from_secs(120);

@@ -72,10 +72,9 @@ impl Data {
     }
 }
 
-/// A line of the report, at once: a run that is cut short has told what it found so far.
-#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+/// A line below the heading of a part.
 pub(super) fn say(line: &str) {
-    println!("  {line}");
+    crate::report::say(&format!("  {line}"));
 }
 
 /// What a step gives, and its seconds.
@@ -87,16 +86,6 @@ pub(super) fn timed<T>(step: impl FnOnce() -> Result<T, String>) -> Result<(T, f
 
 pub(super) fn megabytes(bytes: u64) -> String {
     format!("{:.1} MB", bytes as f64 / 1e6)
-}
-
-/// The lengths of all files below a folder. Files that a running server removes meanwhile do not count.
-pub(super) fn size_of_folder(folder: &Path) -> u64 {
-    let size = |entry: fs::DirEntry| match entry.metadata() {
-        Ok(found) if found.is_dir() => size_of_folder(&entry.path()),
-        Ok(found) => found.len(),
-        Err(_) => 0,
-    };
-    fs::read_dir(folder).into_iter().flatten().flatten().map(size).sum()
 }
 
 pub(super) fn remove(folder: &Path) -> Result<(), String> {

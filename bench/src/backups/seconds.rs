@@ -16,7 +16,8 @@ use super::hashes::Hashes;
 use super::loss::{self, Load, Turn};
 use super::schedule::{self, Kind, Moment};
 use super::store::Store;
-use super::{Data, Rig, command, megabytes, remove, say, size_of_folder, timed};
+use super::{Data, Rig, command, megabytes, remove, say, timed};
+use crate::launch::running::size_of_folder;
 use crate::turns::{balance_check, statement};
 
 const INCREMENTALS: u32 = 3;

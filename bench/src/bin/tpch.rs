@@ -4,27 +4,27 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bench::launch::Server;
-use bench::launch::phantomdb::Phantomdb;
-use bench::launch::postgres::{self, Postgres};
-use bench::tpch::compare::{Exactness, difference};
-use bench::tpch::data::{Keys, Tools, load, load_aside};
-use bench::tpch::peer::{self, Library, Outcome, Peer, Rows};
-use bench::tpch::table::{self, Cell, Row};
-use bench::tpch::{QUERIES, Query};
-use clap::Parser;
-use serde::Serialize;
+use bench::analytics::contest::{Contest, choose};
+use bench::analytics::disk;
+use bench::analytics::stage::{Stage, start_postgres, statement};
+use bench::launch::running::Running;
+use bench::launch::{self, Server};
+use bench::report::say;
+use bench::tpch::QUERIES;
+use bench::tpch::compare::Exactness;
+use bench::tpch::data::{Keys, Loading, Tools, load, load_aside};
+use bench::tpch::peer::{self, Library, Peer};
+use clap::{Parser, ValueEnum};
 
-/// The 22 queries of TPC-H on several engines in turns: medians, ratios, rows compared.
+/// The 22 queries of TPC-H on several engines in turns: times, ratios, rows compared.
 #[derive(Parser)]
 struct Options {
-    /// PhantomDB's binary.
-    #[arg(long)]
-    binary: PathBuf,
+    #[command(flatten)]
+    stage: Stage,
     /// Scale factor: 1 is 6 million rows of lineitem.
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
-    /// Runs of each query on each engine; the median counts.
+    /// Runs of each query on each engine; the best counts.
     #[arg(long, default_value_t = 3)]
     runs: usize,
     /// Seconds that a query may take.
@@ -33,36 +33,53 @@ struct Options {
     /// Queries to run, e.g. `q01,q18`.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<String>,
+    /// The other engines that answer the queries; none if the option has no value.
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "postgres,duckdb,datafusion")]
+    peers: Vec<Engine>,
+    /// What else is measured; nothing if the option has no value.
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "load,restart,index")]
+    parts: Vec<Part>,
     /// Load PhantomDB once more, with the foreign keys there before the rows, and tell how long that takes.
     #[arg(long)]
     keys_first: bool,
-    /// More arguments for `phantomdb start`, e.g. `--memory=4GiB`.
-    #[arg(long, value_delimiter = ' ', allow_hyphen_values = true)]
-    start_args: Vec<String>,
-    /// Where servers keep their data while this runs.
-    #[arg(long, default_value = "/var/tmp")]
-    work_dir: PathBuf,
-    /// Where generated files and the peers' programs stay for the next time.
-    #[arg(long, default_value = "/var/tmp/phantomdb-tpch")]
-    cache_dir: PathBuf,
+    /// Leave out the foreign keys, which take a pass over the rows each.
+    #[arg(long)]
+    no_foreign_keys: bool,
     /// Where the JSON goes.
     #[arg(long, default_value = "tpch-result.json")]
     json: PathBuf,
 }
 
-#[derive(Serialize)]
-struct Document<'a> {
-    engines: &'a [&'static str],
-    scale: f64,
-    cores: usize,
-    rows: &'a [Row],
-    summary: &'a [String],
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Engine {
+    Postgres,
+    Duckdb,
+    Datafusion,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// Speed of COPY and size on disk beside PostgreSQL's, which is loaded for it even if it is no peer.
+    Load,
+    /// The first run after a restart.
+    Restart,
+    /// The queries with an index on l_shipdate.
+    Index,
+}
+
+impl Options {
+    fn keys(&self) -> Keys {
+        if self.no_foreign_keys { Keys::Never } else { Keys::Last }
+    }
+
+    fn client(&self, node: &Running) -> peer::Server {
+        peer::Server::new("phantomdb", node.target(), Duration::from_secs(self.limit))
+    }
 }
 
 fn main() -> ExitCode {
     match run(&Options::parse()) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("tpch: {error}");
             ExitCode::FAILURE
@@ -70,113 +87,89 @@ fn main() -> ExitCode {
     }
 }
 
-/// `false`: some rows of PhantomDB's differ from PostgreSQL's.
-#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn run(options: &Options) -> Result<bool, String> {
-    let tools = Tools::install(&options.cache_dir.join("tools"))?;
-    let csv = tools.generate("csv", options.scale, &options.cache_dir)?;
-    let place = tempfile::Builder::new().prefix("phantomdb-tpch-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    let limit = Duration::from_secs(options.limit);
+fn run(options: &Options) -> Result<(), String> {
+    let stage = &options.stage;
+    let queries = choose(QUERIES, &options.queries)?;
+    let tools = Tools::install(&stage.cache_dir.join("tools"))?;
+    let csv = tools.generate("csv", options.scale, &stage.cache_dir)?;
+    let place = launch::place("tpch", &stage.work_dir)?;
 
-    let mut node = Phantomdb::new(&options.binary, &place.path().join("phantomdb"));
-    node.arguments.clone_from(&options.start_args);
-    let mut servers = vec![];
-    let mut peers: Vec<Box<dyn Peer>> = vec![];
-    let mut add = |name: &'static str, mut server: Server| -> Result<Box<dyn Peer>, String> {
-        server.wait_ready(Duration::from_secs(60)).map_err(|error| error.to_string())?;
-        let failed = |error: String| format!("loading {name}: {error}");
-        if options.keys_first && servers.is_empty() {
-            let loading = load_aside(&server.target, &csv, Keys::First).map_err(failed)?;
-            println!("{name}: loaded with the foreign keys there: {loading}");
+    // PhantomDB is loaded last, so that its first run comes right after its load.
+    let postgres = load_postgres(options, place.path(), &csv)?;
+    let mut peers = peers(options, &tools, postgres.as_ref().map(|(server, _)| server))?;
+    let mut node = stage.phantomdb(place.path())?;
+    let loading =
+        load_phantomdb(options, &node, &csv).map_err(|error| format!("loading phantomdb: {error}"))?;
+    peers.insert(0, Box::new(options.client(&node)));
+    let mut contest = Contest::hold(&queries, &mut peers, options.runs, Exactness::Text);
+    drop(peers);
+
+    contest.note(format!("scale factor {}, loaded: {loading}", options.scale));
+    if options.parts.contains(&Part::Load) {
+        if let Some((_, theirs)) = &postgres {
+            let (rate, ratio) = (theirs.rate(), loading.rate() / theirs.rate());
+            contest.note(format!("COPY of lineitem: {ratio:.2}x the speed of postgres ({rate:.0} rows/s)"));
         }
-        println!("{name}: loaded: {}", load(&server.target, &csv, Keys::Last).map_err(failed)?);
-        let peer = peer::Server::new(name, &server.target, limit);
-        servers.push(server);
-        Ok(Box::new(peer))
+        contest.note(disk::compare(&node, postgres.as_ref().map(|(server, _)| &server.target))?);
+    }
+    drop(postgres);
+    if options.parts.contains(&Part::Restart) {
+        node.stop()?;
+        node.revive()?;
+        contest.again("after a restart", &mut options.client(&node), 1);
+    }
+    if options.parts.contains(&Part::Index) {
+        statement(node.target(), "CREATE INDEX lineitem_shipdate ON lineitem (l_shipdate)")?;
+        contest.again("with the index", &mut options.client(&node), options.runs);
+    }
+    contest.end(Some(&options.json))
+}
+
+fn load_phantomdb(options: &Options, node: &Running, csv: &Path) -> Result<Loading, String> {
+    if options.keys_first {
+        let loading = load_aside(node.target(), csv, Keys::First)?;
+        say(&format!("phantomdb: loaded with the foreign keys there: {loading}"));
+    }
+    let loading = load(node.target(), csv, options.keys())?;
+    say(&format!("phantomdb: loaded: {loading}"));
+    Ok(loading)
+}
+
+/// `None`: it is not wanted, or cannot be had.
+fn load_postgres(options: &Options, place: &Path, csv: &Path) -> Result<Option<(Server, Loading)>, String> {
+    let is_peer = options.peers.contains(&Engine::Postgres);
+    if !is_peer && !options.parts.contains(&Part::Load) {
+        return Ok(None);
+    }
+    let Ok(server) = start_postgres(place).inspect_err(|why| say(&format!("SKIPPED postgres: {why}"))) else {
+        return Ok(None);
     };
-    peers.push(add("phantomdb", node.start().map_err(|error| error.to_string())?)?);
-    match start_postgres(place.path()) {
-        Ok(server) => peers.push(add("postgres", server)?),
-        Err(why) => println!("SKIPPED postgres: {why}"),
-    }
-    let parquet = tools.generate("parquet", options.scale, &options.cache_dir)?;
-    for name in ["duckdb", "datafusion"] {
-        match Library::start(name, &tools.program("python"), &parquet) {
-            Ok(library) => peers.push(Box::new(library)),
-            Err(why) => println!("SKIPPED {name}: {why}"),
-        }
-    }
-
-    let engines: Vec<&'static str> = peers.iter().map(|peer| peer.name()).collect();
-    println!("{}", table::heading(&engines));
-    let chosen =
-        |query: &&Query| options.queries.is_empty() || options.queries.iter().any(|q| q == query.name);
-    let mut rows = vec![];
-    for query in QUERIES.iter().filter(chosen) {
-        let row = measure(query, &mut peers, options.runs);
-        println!("{}", table::line(&row));
-        for (cell, engine) in row.cells.iter().zip(&engines) {
-            if let Some(note) = &cell.note {
-                println!("     {engine}: {note}");
-            }
-        }
-        rows.push(row);
-    }
-    let summary = table::summary(&engines, &rows);
-    summary.iter().for_each(|line| println!("{line}"));
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    write(
-        &options.json,
-        &Document { engines: &engines, scale: options.scale, cores, rows: &rows, summary: &summary },
-    )?;
-    Ok(rows.iter().all(|row| row.cells[0].note.is_none()))
+    // Foreign keys add nothing to the size, nor to the time of COPY.
+    let keys = if is_peer { options.keys() } else { Keys::Never };
+    let loading = load(&server.target, csv, keys).map_err(|error| format!("loading postgres: {error}"))?;
+    // Or autovacuum does it while others are measured.
+    statement(&server.target, "VACUUM")?;
+    say(&format!("postgres: loaded: {loading}"));
+    Ok(Some((server, loading)))
 }
 
-fn write(path: &Path, document: &Document<'_>) -> Result<(), String> {
-    let json = serde_json::to_string_pretty(document).map_err(|error| error.to_string())?;
-    std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
-}
-
-/// Runs a query on every engine in turns. The rows that count are PostgreSQL's; without it the next
-/// engine's.
-fn measure(query: &Query, peers: &mut [Box<dyn Peer>], runs: usize) -> Row {
-    let mut cells = vec![Cell::default(); peers.len()];
-    let mut answers: Vec<Option<Rows>> = vec![None; peers.len()];
-    for _ in 0..runs {
-        for (at, peer) in peers.iter_mut().enumerate() {
-            let cell = &mut cells[at];
-            if cell.note.is_some() {
-                continue;
-            }
-            match peer.run(query.sql) {
-                Outcome::Answer(ms, rows) => {
-                    cell.runs.push(ms);
-                    answers[at] = Some(rows);
-                }
-                Outcome::TimedOut => (cell.runs, cell.note) = (vec![], Some("took too long".into())),
-                Outcome::Error(error) => (cell.runs, cell.note) = (vec![], Some(error)),
+fn peers(options: &Options, tools: &Tools, postgres: Option<&Server>) -> Result<Vec<Box<dyn Peer>>, String> {
+    let mut peers: Vec<Box<dyn Peer>> = vec![];
+    if let Some(server) = postgres.filter(|_| options.peers.contains(&Engine::Postgres)) {
+        peers.push(Box::new(peer::Server::new(
+            "postgres",
+            &server.target,
+            Duration::from_secs(options.limit),
+        )));
+    }
+    for (engine, name) in [(Engine::Duckdb, "duckdb"), (Engine::Datafusion, "datafusion")] {
+        if options.peers.contains(&engine) {
+            let parquet = tools.generate("parquet", options.scale, &options.stage.cache_dir)?;
+            match Library::start(name, &tools.program("python"), &[&parquet]) {
+                Ok(library) => peers.push(Box::new(library)),
+                Err(why) => say(&format!("SKIPPED {name}: {why}")),
             }
         }
     }
-    let judge = (1..peers.len()).chain([0]).find(|at| answers[*at].is_some());
-    if let Some(judge) = judge
-        && let Some(expected) = &answers[judge]
-    {
-        for (at, answer) in answers.iter().enumerate().filter(|(at, _)| *at != judge) {
-            let servers = at == 0 && peers[judge].name() == "postgres";
-            let exactness = if servers { Exactness::Text } else { Exactness::Value };
-            let found = answer.as_ref().and_then(|answer| difference(expected, answer, exactness));
-            if let Some(found) = found {
-                cells[at].note = Some(format!("rows differ from {}'s: {found}", peers[judge].name()));
-            }
-        }
-    }
-    Row { query: query.name, cells }
-}
-
-fn start_postgres(place: &Path) -> Result<Server, String> {
-    let programs = Postgres::find().ok_or("its server programs are not installed (Debian: postgresql-15)")?;
-    postgres::open_to_others(place).map_err(|error| error.to_string())?;
-    postgres::start_peer(&programs, &place.join("postgres"), "4GB").map_err(|error| error.to_string())
+    Ok(peers)
 }

@@ -5,13 +5,12 @@
 //! this process: nothing is to be measured after it.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use sqllogic::wire::{Target, Wire};
 
 use super::pairs::still_leads;
 use super::{Sizes, cores};
+use crate::analytics::stage::{connect, rows};
 use crate::launch::cluster::{Cluster, FOLLOWER_READS};
 use crate::pgbench::{self, Script};
 use crate::report;
@@ -19,10 +18,8 @@ use crate::tpch::compare::{Exactness, difference};
 use crate::tpch::data::{self, Keys};
 use crate::tpch::peer::Rows;
 use crate::tpch::{QUERIES, Query};
-use crate::turns::{Side, alternate, balance_check};
+use crate::turns::{Side, alternate, balance_check, beside};
 
-/// How long a query may take.
-const ANSWER_LIMIT: Duration = Duration::from_secs(600);
 /// TPC-H's tables stand still, so any snapshot gives their answers. This query sees every commit of TPC-B.
 const MOVING: Query = Query {
     name: "balances",
@@ -60,25 +57,6 @@ pub fn run(sizes: &Sizes, cluster: &mut Cluster, csv: &Path) -> Result<String, S
         report::table("with", "without", &[row]),
         balance_check(&side.target)?
     ))
-}
-
-/// Does `work` while `noise` is repeated on another thread; the last repetition is waited for.
-fn beside<T>(
-    work: impl FnOnce() -> Result<T, String>,
-    mut noise: impl FnMut() -> Result<(), String> + Send,
-) -> Result<T, String> {
-    let done = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let noise = scope.spawn(|| {
-            while !done.load(Ordering::Relaxed) {
-                noise()?;
-            }
-            Ok(())
-        });
-        let result = work();
-        done.store(true, Ordering::Relaxed);
-        noise.join().expect("a client does not panic").and(result)
-    })
 }
 
 fn divide(cluster: &Cluster, leader: usize) -> Result<String, String> {
@@ -120,14 +98,6 @@ fn compare(cluster: &Cluster, leader: &Target) -> Result<String, String> {
     ))
 }
 
-fn connect(target: &Target) -> Result<Wire, String> {
-    Wire::connect(target, ANSWER_LIMIT).map_err(|error| error.to_string())
-}
-
 fn answer(wire: &mut Wire, query: &Query) -> Result<Rows, String> {
     rows(wire, query.sql).map_err(|error| format!("{}: {error}", query.name))
-}
-
-fn rows(wire: &mut Wire, sql: &str) -> Result<Rows, String> {
-    Ok(wire.simple(sql).map_err(|error| error.to_string())?.pop().unwrap_or_default().rows)
 }

@@ -72,6 +72,13 @@ impl Tally {
         100.0 * self.refused.values().sum::<u64>() as f64 / self.transactions().max(1) as f64
     }
 
+    /// The milliseconds that 99 of a hundred transactions of any kind took at most.
+    pub fn p99(&self) -> f64 {
+        let mut all: Vec<u64> = self.latencies.values().flatten().copied().collect();
+        all.sort_unstable();
+        all.get(all.len().saturating_sub(1) * 99 / 100).map_or(f64::NAN, |micros| *micros as f64 / 1000.0)
+    }
+
     pub fn latencies(&self) -> Vec<Latency> {
         let of = |(kind, latencies): (&Kind, &Vec<u64>)| {
             let mut sorted = latencies.clone();

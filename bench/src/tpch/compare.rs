@@ -33,6 +33,9 @@ fn same(a: &Option<String>, b: &Option<String>, exactness: Exactness) -> bool {
     if a == b || exactness == Exactness::Text {
         return a == b;
     }
+    if let (Ok(a), Ok(b)) = (a.parse::<i128>(), b.parse::<i128>()) {
+        return a == b;
+    }
     match (a.trim().parse::<f64>(), b.trim().parse::<f64>()) {
         (Ok(a), Ok(b)) => (a - b).abs() <= TOLERANCE * a.abs().max(1.0),
         _ => a.trim_end() == b.trim_end(),
@@ -53,6 +56,7 @@ mod tests {
         assert_eq!(difference(&a, &b, Exactness::Value), None);
         assert!(difference(&a, &b, Exactness::Text).is_some_and(|d| d.starts_with("row 1")));
         assert!(difference(&a, &row(&["1.6", "x"]), Exactness::Value).is_some());
+        assert!(difference(&row(&["10000000"]), &row(&["10000001"]), Exactness::Value).is_some());
         assert!(difference(&a, &vec![], Exactness::Value).is_some());
     }
 }

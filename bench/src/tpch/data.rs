@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use sqllogic::wire::{Target, Wire};
+use sqllogic::wire::Target;
+
+use crate::analytics::stage::statement;
 
 /// In an order in which each table's references are there before it.
 const TABLES: [&str; 8] =
@@ -27,6 +29,11 @@ impl Tools {
     /// The same for a rig that compares with no library.
     pub fn install_generator(directory: &Path) -> Result<Tools, String> {
         Tools::with(directory, &[GENERATOR])
+    }
+
+    /// The same for a rig that makes its own data.
+    pub fn install_duckdb(directory: &Path) -> Result<Tools, String> {
+        Tools::with(directory, &["duckdb"])
     }
 
     fn with(directory: &Path, packages: &[&str]) -> Result<Tools, String> {
@@ -81,6 +88,8 @@ pub enum Keys {
     First,
     /// Over the loaded rows: one pass per key.
     Last,
+    /// Not at all.
+    Never,
 }
 
 /// How long the steps of a load took.
@@ -93,10 +102,16 @@ pub struct Loading {
     analyze: Duration,
 }
 
+impl Loading {
+    /// Rows of `lineitem` a second.
+    pub fn rate(&self) -> f64 {
+        self.largest.0 as f64 / self.largest.1.as_secs_f64()
+    }
+}
+
 impl fmt::Display for Loading {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (rows, taken) = self.largest;
-        let rate = rows as f64 / taken.as_secs_f64();
+        let rate = self.rate();
         let seconds = |time: Duration| time.as_secs_f64();
         write!(f, "{:.1} s, lineitem {rate:.0} rows/s; ", seconds(self.tables))?;
         write!(f, "foreign keys {:.1} s, ANALYZE {:.1} s", seconds(self.keys), seconds(self.analyze))
@@ -112,14 +127,8 @@ pub fn load(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, String> 
         loading.keys = add_keys()?.1;
     }
     for table in TABLES {
-        let copy = format!("\\copy {table} from '{}/{table}.csv' csv header", csv.display());
-        let mut psql = Command::new("psql");
-        psql.args(["-X", "-v", "ON_ERROR_STOP=1", "-h", &target.host, "-p", &target.port.to_string()]);
-        psql.args(["-U", &target.user, "-d", &target.database, "-c", &copy]);
-        let (tag, taken) = timed(|| run(&mut psql))?;
-        let rows = tag.trim().strip_prefix("COPY ").and_then(|rows| rows.parse().ok());
-        loading.tables += taken;
-        loading.largest = (rows.ok_or_else(|| format!("{table}: {tag}"))?, taken);
+        loading.largest = timed(|| copy(target, table, &csv.join(format!("{table}.csv")), "csv header"))?;
+        loading.tables += loading.largest.1;
     }
     if keys == Keys::Last {
         loading.keys = add_keys()?.1;
@@ -128,7 +137,18 @@ pub fn load(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, String> 
     Ok(loading)
 }
 
-fn timed<T>(step: impl FnOnce() -> Result<T, String>) -> Result<(T, Duration), String> {
+/// Loads a file with psql's `\copy` and its options; answers the number of rows.
+pub fn copy(target: &Target, table: &str, file: &Path, options: &str) -> Result<u64, String> {
+    let copy = format!("\\copy {table} from '{}' {options}", file.display());
+    let mut psql = Command::new("psql");
+    psql.args(["-X", "-v", "ON_ERROR_STOP=1", "-h", &target.host, "-p", &target.port.to_string()]);
+    let tag = run(psql.args(["-U", &target.user, "-d", &target.database, "-c", &copy]))?;
+    let rows = tag.trim().strip_prefix("COPY ").and_then(|rows| rows.parse().ok());
+    rows.ok_or_else(|| format!("{table}: {tag}"))
+}
+
+/// What a step answers, and how long it took.
+pub fn timed<T>(step: impl FnOnce() -> Result<T, String>) -> Result<(T, Duration), String> {
     let began = Instant::now();
     let done = step()?;
     Ok((done, began.elapsed()))
@@ -142,9 +162,4 @@ pub fn load_aside(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, St
     let loading = load(&aside, csv, keys)?;
     statement(target, &format!("DROP DATABASE {DATABASE}"))?;
     Ok(loading)
-}
-
-fn statement(target: &Target, sql: &str) -> Result<(), String> {
-    let mut wire = Wire::connect(target, Duration::from_secs(3600)).map_err(|error| error.to_string())?;
-    wire.simple(sql).map(drop).map_err(|error| error.to_string())
 }

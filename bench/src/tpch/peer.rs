@@ -94,11 +94,11 @@ struct Answer {
 }
 
 impl Library {
-    /// Starts the process and waits until it has the data.
-    pub fn start(name: &'static str, python: &Path, data: &Path) -> Result<Library, String> {
+    /// Starts the process and waits until it has the data, which is named as `peer.py` tells.
+    pub fn start(name: &'static str, python: &Path, data: &[&Path]) -> Result<Library, String> {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tpch/peer.py");
         let mut command = Command::new(python);
-        command.arg(script).arg(name).arg(data).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.arg(script).arg(name).args(data).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().map_err(|error| format!("{}: {error}", python.display()))?;
         let (Some(requests), Some(answers)) = (child.stdin.take(), child.stdout.take()) else {
             return Err("no pipes".into());

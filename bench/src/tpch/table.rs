@@ -1,6 +1,9 @@
-//! Medians of the runs, as text and as JSON.
+//! The best of the runs and their ratios, as text.
 
 use serde::Serialize;
+
+/// Queries that a summary names as the worst.
+const WORST: usize = 5;
 
 /// What one engine did with one query.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -21,53 +24,57 @@ pub struct Row {
 }
 
 impl Cell {
-    /// The median; `None` when a run failed.
-    pub fn median(&self) -> Option<f64> {
-        let mut runs = self.runs.clone();
-        runs.sort_by(f64::total_cmp);
-        runs.get(runs.len() / 2).copied()
+    /// The shortest run; `None` when a run failed.
+    pub fn best(&self) -> Option<f64> {
+        self.runs.iter().copied().min_by(f64::total_cmp)
     }
 }
 
 /// The first line of the table.
 pub fn heading(engines: &[&str]) -> String {
-    let names: Vec<String> = engines.iter().map(|name| format!("{name:>12}")).collect();
+    let names: Vec<String> = engines.iter().map(|name| format!("{name:>16}")).collect();
     format!("ms   {}", names.join(""))
 }
 
-/// One query's medians.
-pub fn line(row: &Row) -> String {
-    let times: Vec<String> = row
-        .cells
-        .iter()
-        .map(|cell| match (cell.median(), &cell.note) {
-            (Some(ms), None) => format!("{ms:>12.0}"),
-            (Some(ms), Some(_)) => format!("{:>12}", format!("{ms:.0}!")),
-            (None, _) => format!("{:>12}", "-"),
-        })
-        .collect();
-    format!("{}  {}", row.query, times.join(""))
+/// One query's times, and a line for each note.
+pub fn line(engines: &[&str], row: &Row) -> String {
+    let time = |cell: &Cell| match (cell.best(), &cell.note) {
+        (Some(ms), None) => format!("{ms:>16.1}"),
+        (Some(ms), Some(_)) => format!("{ms:>15.1}!"),
+        (None, _) => format!("{:>16}", "-"),
+    };
+    let note = |(cell, engine): (&Cell, &&str)| Some(format!("\n     {engine}: {}", cell.note.as_ref()?));
+    let notes = row.cells.iter().zip(engines).filter_map(note);
+    format!("{}  {}", row.query, row.cells.iter().map(time).chain(notes).collect::<String>())
 }
 
-/// Totals over the queries that every engine ended, and how the first engine compares with each other one
-/// over the queries that both ended.
-pub fn summary(engines: &[&str], rows: &[Row]) -> Vec<String> {
-    let medians = |at: usize| rows.iter().map(move |row| row.cells[at].median()).collect::<Vec<_>>();
-    let Some((subject, peers)) = engines.split_first() else { return vec![] };
-    let own = medians(0);
-    let compare = |(at, peer): (usize, &&str)| {
-        let pairs: Vec<(f64, f64)> = own.iter().zip(medians(at + 1)).filter_map(|(a, b)| a.zip(b)).collect();
-        let (ours, theirs): (f64, f64) =
-            pairs.iter().fold((0.0, 0.0), |sum, pair| (sum.0 + pair.0, sum.1 + pair.1));
-        let logs: f64 = pairs.iter().map(|(a, b)| (b / a).ln()).sum();
-        format!(
-            "{subject} and {peer}, {} queries: {:.2} s and {:.2} s; {peer} takes {:.2} times as long in all, {:.2} as the geometric mean",
-            pairs.len(),
-            ours / 1e3,
-            theirs / 1e3,
-            theirs / ours,
-            (logs / pairs.len().max(1) as f64).exp(),
-        )
-    };
-    peers.iter().enumerate().map(compare).collect()
+/// How the first milliseconds of each query compare with the second: less than 1 is faster.
+pub fn ratios(mut times: Vec<(&str, f64, f64)>) -> String {
+    times.sort_by(|a, b| (b.1 / b.2).total_cmp(&(a.1 / a.2)));
+    let (ours, theirs) = times.iter().fold((0.0, 0.0), |sum, time| (sum.0 + time.1, sum.1 + time.2));
+    let logs: f64 = times.iter().map(|(_, ours, theirs)| (ours / theirs).ln()).sum();
+    let worst =
+        times.iter().take(WORST).map(|(query, ours, theirs)| format!("{query} {:.2}x", ours / theirs));
+    format!(
+        "{} queries, {:.2} s / {:.2} s = {:.2}x, geometric mean {:.2}x, worst {}",
+        times.len(),
+        ours / 1e3,
+        theirs / 1e3,
+        ours / theirs,
+        (logs / times.len() as f64).exp(),
+        worst.collect::<Vec<_>>().join(", "),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mean_weighs_queries_alike_and_the_total_by_their_time() {
+        assert_eq!(
+            ratios(vec![("a", 1000.0, 2000.0), ("b", 80.0, 10.0)]),
+            "2 queries, 1.08 s / 2.01 s = 0.54x, geometric mean 2.00x, worst b 8.00x, a 0.50x"
+        );
+    }
 }
