@@ -73,6 +73,17 @@ pub struct Span {
     pub hi: Vec<u8>,
 }
 
+impl Span {
+    pub fn contains(&self, key: &[u8]) -> bool {
+        key >= &self.lo[..] && (self.hi.is_empty() || key < &self.hi[..])
+    }
+
+    /// Whether each begins before the other ends.
+    pub fn meets(&self, other: &Span) -> bool {
+        (other.hi.is_empty() || self.lo < other.hi) && (self.hi.is_empty() || other.lo < self.hi)
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     Forward,
@@ -133,6 +144,10 @@ pub trait Engine: Send + Sync + 'static {
     fn dirty_bytes(&self) -> u64;
     /// Breaks off what the engine does by itself. Only reads may follow: for the end of the process.
     fn end_background_work(&self);
+    /// The columnar copies of its tables, if it keeps any.
+    fn copies(&self) -> Option<lsm::Copies<'_>> {
+        None
+    }
 }
 
 pub trait Snapshot: Clone + Send + Sync + 'static {

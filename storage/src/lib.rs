@@ -8,6 +8,7 @@
 //! 3. `mvcc` is the shape of a versioned key: user key, then the inverted timestamp.
 //! 4. `key` encodes columns so that bytes sort as values do; `row` is the row format `row1`.
 //! 5. `kvf` is the sorted export file, in which a snapshot arrives at another node.
+//! 6. `segment` is the file of a columnar copy; the engine notes which of its rows the write has changed.
 //!
 //! Every file access but RocksDB's own goes through `vfs`, which has a simulated twin that loses
 //! power, tears writes and runs out of space.
@@ -19,6 +20,7 @@ pub mod kvf;
 pub mod log;
 pub mod mvcc;
 pub mod row;
+pub mod segment;
 pub mod ts;
 pub mod vfs;
 

@@ -119,6 +119,10 @@ impl Engine for AnyEngine {
     fn end_background_work(&self) {
         each!(self, engine => engine.end_background_work())
     }
+
+    fn copies(&self) -> Option<super::lsm::Copies<'_>> {
+        each!(self, engine => engine.copies())
+    }
 }
 
 impl Snapshot for AnySnapshot {

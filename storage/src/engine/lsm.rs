@@ -1,9 +1,9 @@
 //! The engine on RocksDB: one database per node for all ranges, no write-ahead log of its own.
 //!
-//! - `store` opens the database: column families `data`, `intent` and `meta` (apply states); it owns
+//! - `store` opens the database: column families `data`, `intent`, `meta` (apply states) and one for `copies`; it owns
 //!   the FORMAT file and turns RocksDB's errors into ours. `options` sizes it.
 //! - A turn of the apply loop is one RocksDB batch, apply states included, and flushes are atomic
-//!   over the three families: after a crash the files hold a prefix of the turns. `persisted` reads
+//!   over all families: after a crash the files hold a prefix of the turns. `persisted` reads
 //!   `meta` past the memtables.
 //! - `read` has snapshots and cursors. Every apply publishes a `View`, so that taking a snapshot is
 //!   a pointer copy; point reads reuse pooled cursors.
@@ -12,6 +12,7 @@
 //!   space of removed spans back.
 //! - `staged` writes table files beside the database, for batches that load them; `warm` then reads them
 //!   into the block cache.
+//! - `copies` keeps columnar segments of tables, and hears of every write.
 //!
 //! A full disk: `apply` and `checkpoint` answer `Error::DiskFull` and have applied nothing. RocksDB
 //! looks for room every few seconds; once there is as much as the largest memtable, the same call
@@ -19,6 +20,7 @@
 //!
 //! Locks, in order: `writer`, then `current`, or the list of loaded files; pool slots are only ever tried.
 
+mod copies;
 mod gc;
 mod malloc;
 mod options;
@@ -40,6 +42,8 @@ use super::{
     ApplyState, Collected, Engine, Fill, Iter, Op, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch,
 };
 use crate::{Error, Result, Ts};
+use copies::Directory;
+pub use copies::{Copies, CopyTotals, Delta, Draft, Segment};
 use gc::Garbage;
 pub use options::LsmOptions;
 use purge::Purges;
@@ -55,6 +59,8 @@ const ESTIMATE_TRUSTED_FROM: u64 = 1 << 20;
 const SHORT_WAIT: Duration = Duration::from_millis(1);
 /// Entries `approx_bytes` counts at most: about a millisecond.
 const COUNT_AT_MOST: usize = 10_000;
+/// The marks of columnar copies may take as much memory as this part of the cache.
+const MARKS_PART: usize = 8;
 
 /// See the module header. Dropping it flushes what is in memory; the database closes when the last
 /// snapshot and cursor are gone too.
@@ -67,6 +73,7 @@ pub struct LsmEngine {
     garbage: Arc<Garbage>,
     reclaimer: Reclaimer,
     staged: StagedFiles,
+    copies: Directory,
 }
 
 impl LsmEngine {
@@ -76,10 +83,13 @@ impl LsmEngine {
         let garbage = Arc::new(Garbage::default());
         let store = Arc::new(Store::open(dir, options, &garbage)?);
         let shared = Arc::new(Shared::new(store.clone()));
-        let current = RwLock::new(Arc::new(View::take(&shared)));
+        let view = Arc::new(View::take(&shared));
+        let copies =
+            Directory::open(&store, shared.clone(), &view.states()?, options.cache_bytes / MARKS_PART)?;
+        let current = RwLock::new(view);
         let staged = StagedFiles::open(store.clone())?;
         let reclaimer = Reclaimer::new(store.clone());
-        Ok(LsmEngine { writer: Mutex::new(()), current, shared, store, garbage, reclaimer, staged })
+        Ok(LsmEngine { writer: Mutex::new(()), current, shared, store, garbage, reclaimer, staged, copies })
     }
 
     /// Runs a change of the database and publishes the view that shows it.
@@ -109,7 +119,7 @@ impl LsmEngine {
     fn write(&self, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         self.change(|store| {
             let (mut out, purges) = (rocksdb::WriteBatch::default(), Purges::of(self, batches));
-            for (at, (range, effects, state)) in batches.iter().enumerate() {
+            for (_, effects, _) in batches {
                 for op in effects.iter() {
                     match op {
                         Op::Purge { key } => {
@@ -118,12 +128,13 @@ impl LsmEngine {
                         op => push_op(store, &mut out, batches, op)?,
                     }
                 }
-                // One atom: of a run of batches of one range only the last state is ever seen.
-                if batches.get(at + 1).is_none_or(|(next, _, _)| next != range) {
-                    push_state(store, &mut out, *range, *state);
-                }
             }
-            store.write(out, ReadMode::Block)
+            // One atom: of a run of batches of one range only the last state is ever seen.
+            let runs = batches.chunk_by(|(a, _, _), (b, _, _)| a == b);
+            let states = || runs.clone().filter_map(<[_]>::last).map(|(range, _, state)| (*range, *state));
+            states().for_each(|(range, state)| push_state(store, &mut out, range, state));
+            self.copies.note(batches.iter().flat_map(|(_, effects, _)| effects.iter()), states());
+            self.copies.write(store, out, ReadMode::Block)
         })
     }
 
@@ -136,6 +147,7 @@ impl LsmEngine {
             })
         };
         self.change(|store| {
+            named(Space::Data).for_each(|name| self.copies.note_span(&staged::reach(name)));
             for space in [Space::Data, Space::Intent] {
                 let names: Vec<&str> = named(space).collect();
                 if !names.is_empty() {
@@ -144,7 +156,8 @@ impl LsmEngine {
             }
             let mut out = rocksdb::WriteBatch::default();
             push_state(store, &mut out, range, state);
-            store.write(out, ReadMode::Block)
+            self.copies.note(std::iter::empty(), std::iter::once((range, state)));
+            self.copies.write(store, out, ReadMode::Block)
         })?;
         self.staged.applied(named(Space::Data).chain(named(Space::Intent)));
         Ok(())
@@ -221,7 +234,10 @@ impl Engine for LsmEngine {
             ReadMode::Block => self.writer.lock(),
             ReadMode::CacheOnly => self.writer.try_lock_for(SHORT_WAIT).ok_or(Error::WouldBlock)?,
         };
-        self.change_locked(writer, |store| store.write(out, mode))
+        self.change_locked(writer, |store| {
+            self.copies.note(batch.iter(), std::iter::empty());
+            self.copies.write(store, out, mode)
+        })
     }
 
     fn compacted_with(&self, span: &Span) -> Result<u64> {
@@ -258,6 +274,10 @@ impl Engine for LsmEngine {
     fn end_background_work(&self) {
         self.staged.end();
         self.store.db().cancel_all_background_work(true);
+    }
+
+    fn copies(&self) -> Option<Copies<'_>> {
+        Some(Copies(self))
     }
 }
 

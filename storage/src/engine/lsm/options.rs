@@ -42,7 +42,7 @@ impl LsmOptions {
         }
     }
 
-    /// Options of the database and of its three families.
+    /// Options of the database and of its families.
     pub(super) fn build(&self, garbage: &Arc<Garbage>) -> Families {
         // An estimated charge of 0 lets the cache find out the size of its entries by itself.
         let cache = Cache::new_hyper_clock_cache(self.cache_bytes, 0);
@@ -51,7 +51,7 @@ impl LsmOptions {
             data: self.data(&cache, garbage),
             intent: self.intent(&cache),
             meta: meta(&cache),
-            unused: unused(),
+            delta: meta(&cache),
             cache: BlockCache { cache, capacity: self.cache_bytes },
         }
     }
@@ -136,7 +136,7 @@ pub(super) struct Families {
     pub(super) data: Options,
     pub(super) intent: Options,
     pub(super) meta: Options,
-    pub(super) unused: Options,
+    pub(super) delta: Options,
     pub(super) cache: BlockCache,
 }
 
@@ -151,14 +151,8 @@ pub(super) const LASTING_FILES: (&str, &str) = ("bottommost_file_compaction_dela
 pub(super) const WARM_WRITES: (&str, &str) =
     ("block_based_table_factory", "{prepopulate_block_cache=kFlushAndCompaction;}");
 
-/// The family `default`, which RocksDB insists on. After a full disk RocksDB goes on writing when
-/// there is room for the largest memtable of any family, so this one must not be the largest.
-fn unused() -> Options {
-    let mut options = Options::default();
-    options.set_write_buffer_size(64 * KIB);
-    options
-}
-
+/// For families of small entries. After a full disk RocksDB goes on writing when there is room for the largest memtable
+/// of any family, so theirs are small.
 fn meta(cache: &Cache) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks(cache, 4 * KIB));

@@ -31,7 +31,7 @@ const NO_VERSION: u64 = u64::MAX;
 /// What views of one engine share.
 pub(super) struct Shared {
     pool: Vec<Mutex<Slot>>,
-    /// Changes begun so far.
+    /// Changes begun so far; the opening is the first.
     started: AtomicU64,
     store: Arc<Store>,
 }
@@ -39,7 +39,12 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(store: Arc<Store>) -> Shared {
         let pool = (0..SLOTS).map(|_| Mutex::default()).collect();
-        Shared { pool, started: AtomicU64::new(0), store }
+        Shared { pool, started: AtomicU64::new(1), store }
+    }
+
+    /// The version that the last change has made, or makes; never 0.
+    pub(super) fn version(&self) -> u64 {
+        self.started.load(Ordering::SeqCst)
     }
 
     /// Call with the writer's lock held, before the change.
@@ -75,7 +80,7 @@ impl View {
     /// Call with the writer's lock held (or before there is a second thread).
     pub(super) fn take(shared: &Arc<Shared>) -> View {
         let snapshot = PinnedSnapshot::take(shared.store.clone());
-        View { snapshot, version: shared.started.load(Ordering::SeqCst), shared: shared.clone() }
+        View { snapshot, version: shared.version(), shared: shared.clone() }
     }
 
     pub(super) fn states(&self) -> Result<Vec<(RangeId, ApplyState)>> {
@@ -108,6 +113,10 @@ pub struct LsmSnapshot {
 impl LsmSnapshot {
     pub(super) fn new(view: Arc<View>) -> LsmSnapshot {
         LsmSnapshot { view }
+    }
+
+    pub(super) fn version(&self) -> u64 {
+        self.view.version
     }
 }
 

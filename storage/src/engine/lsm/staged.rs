@@ -1,7 +1,8 @@
 //! Staged files: table files of RocksDB that are written beside the database and linked into it when a
 //! batch names them.
 //!
-//! `staged-<n>` in the database's directory, n in 16 hexadecimal digits. The link keeps the staged name
+//! `staged-<n>` in the database's directory, n in 16 hexadecimal digits; a file for the data space goes on with
+//! `-<first>-<last>`, the beginnings of those user keys in hexadecimal. The link keeps the staged name
 //! valid: after a crash the log may name the file again, until the apply state behind it is durable. Then
 //! `after_checkpoint` removes the name. What an ended process staged and never named goes with `unstage`.
 
@@ -17,11 +18,15 @@ use super::super::{Fill, Sorted, Space, Span};
 use super::store::Store;
 use super::warm::Warmer;
 use crate::Result;
+use crate::key::prefix_end;
+use crate::mvcc::SUFFIX;
 use crate::vfs::{RealVfs, Vfs};
 
 const STAGED: &str = "staged-";
 /// Names that RocksDB moves into the database; what is left of them after a crash is removed at open.
 const MOVED: &str = "moved-";
+/// Bytes of a key that a name has room for.
+const NAMED_BYTES: usize = 48;
 
 /// See the module.
 pub(super) struct StagedFiles {
@@ -41,7 +46,8 @@ impl StagedFiles {
             if name.starts_with(MOVED) {
                 RealVfs.remove(&store.dir().join(&name))?;
             }
-            let number = name.strip_prefix(STAGED).and_then(|digits| u64::from_str_radix(digits, 16).ok());
+            let digits = name.strip_prefix(STAGED).and_then(|rest| rest.split('-').next());
+            let number = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
             next = next.max(number.map_or(0, |number| number + 1));
         }
         let warmer = Warmer::start(store.clone());
@@ -52,26 +58,29 @@ impl StagedFiles {
     pub(super) fn write(&self, space: Space, fill: Fill<'_>) -> Result<Option<String>> {
         let name = format!("{STAGED}{:016x}", self.next.fetch_add(1, Ordering::Relaxed));
         let written = self.write_to(&name, space, fill);
-        if !matches!(written, Ok(true)) && RealVfs.exists(&self.path(&name))? {
+        if !matches!(written, Ok(Some(_))) && RealVfs.exists(&self.path(&name))? {
             RealVfs.remove(&self.path(&name))?;
         }
-        Ok(written?.then_some(name))
+        written
     }
 
-    /// Whether the file has any entries.
-    fn write_to(&self, name: &str, space: Space, fill: Fill<'_>) -> Result<bool> {
+    /// Answers the whole name, if the file has any entries.
+    fn write_to(&self, name: &str, space: Space, fill: Fill<'_>) -> Result<Option<String>> {
         let writer = SstFileWriter::create(self.store.file_options(space));
         writer.open(self.path(name)).map_err(|e| self.store.error("create", e))?;
         let mut table = Table { writer, store: &self.store, span: None };
         fill(&mut table)?;
-        let Some(span) = table.span else { return Ok(false) };
+        let Some(span) = table.span else { return Ok(None) };
         // Syncs the file, too.
         table.writer.finish().map_err(|e| self.store.error("write", e))?;
-        RealVfs.sync_dir(self.store.dir())?;
+        let mut whole = name.to_owned();
         if matches!(space, Space::Data) {
-            self.spans.lock().insert(name.to_owned(), span);
+            whole = format!("{name}-{}-{}", spelled(&span.lo), spelled(&span.hi));
+            RealVfs.rename(&self.path(name), &self.path(&whole))?;
+            self.spans.lock().insert(whole.clone(), span);
         }
-        Ok(true)
+        RealVfs.sync_dir(self.store.dir())?;
+        Ok(Some(whole))
     }
 
     /// Links files into the database; durable when it returns.
@@ -138,6 +147,25 @@ impl StagedFiles {
 
     fn path(&self, name: &str) -> PathBuf {
         self.store.dir().join(name)
+    }
+}
+
+fn spelled(key: &[u8]) -> String {
+    key[..key.len().saturating_sub(SUFFIX).min(NAMED_BYTES)]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
+/// A span that has all user keys of a file. The name tells, because the log may name a file again after a crash.
+pub(super) fn reach(name: &str) -> Span {
+    let bytes = |digits: &str| -> Option<Vec<u8>> {
+        (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok()).collect()
+    };
+    let mut keys = name.split('-').skip(2).map(bytes);
+    match (keys.next().flatten(), keys.next().flatten()) {
+        (Some(first), Some(last)) => Span { lo: first, hi: prefix_end(&last) },
+        _ => Span { lo: vec![], hi: vec![] },
     }
 }
 

@@ -29,16 +29,19 @@ pub(super) enum Family {
     Data,
     Intent,
     Meta,
+    /// Of columnar copies. It is the one that RocksDB insists on, so builds without copies open the database too.
+    Delta,
 }
 
 impl Family {
-    const ALL: [Family; 3] = [Family::Data, Family::Intent, Family::Meta];
+    const ALL: [Family; 4] = [Family::Data, Family::Intent, Family::Meta, Family::Delta];
 
     fn name(self) -> &'static str {
         match self {
             Family::Data => "data",
             Family::Intent => "intent",
             Family::Meta => "meta",
+            Family::Delta => "default",
         }
     }
 }
@@ -72,7 +75,7 @@ impl Store {
         let families = options.build(garbage);
         let (data, intent) = (families.data.clone(), families.intent.clone());
         let descriptors = [
-            ColumnFamilyDescriptor::new("default", families.unused),
+            ColumnFamilyDescriptor::new(Family::Delta.name(), families.delta),
             ColumnFamilyDescriptor::new(Family::Data.name(), families.data),
             ColumnFamilyDescriptor::new(Family::Intent.name(), families.intent),
             ColumnFamilyDescriptor::new(Family::Meta.name(), families.meta),

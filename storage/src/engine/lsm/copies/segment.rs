@@ -1,0 +1,128 @@
+//! A segment, and the keys that have changed since it was made.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed, Ordering::SeqCst};
+
+use arrow::array::ArrayRef;
+use parking_lot::Mutex;
+
+use super::super::LsmSnapshot;
+use crate::engine::{ReadMode, Snapshot as _, Span, Value};
+use crate::segment::{ColumnId, Contents, read_column};
+use crate::vfs::RealVfs;
+use crate::{Result, Ts, mvcc};
+
+/// Memory of a mark beside its key.
+const MARK_BYTES: usize = 40;
+/// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
+const MOST_MARKED_PART: usize = 8;
+/// Marks that a segment of any size takes.
+const FEW_MARKS: usize = 64;
+
+/// See `copies`.
+#[derive(Debug)]
+pub struct Segment {
+    /// No other segment of this process has it.
+    pub id: u64,
+    /// Of user keys.
+    pub span: Span,
+    /// A reader below it would have to see older versions.
+    pub newest: Ts,
+    pub shape: u64,
+    pub contents: Contents,
+    path: PathBuf,
+    marks: Mutex<BTreeSet<Box<[u8]>>>,
+    /// The version of the engine whose write came last; 0: there is no mark. Changes under `marks`.
+    changed: AtomicU64,
+    toll: AtomicU64,
+}
+
+/// The marked keys of a segment, ascending, each with the row that a reader sees.
+#[derive(Debug)]
+pub struct Delta {
+    pub rows: Vec<(Box<[u8]>, Option<Value>)>,
+    /// It is the same for every reader from this timestamp on, for as long as `Segment::changed` answers this number.
+    pub lasts: Option<(Ts, u64)>,
+}
+
+impl Segment {
+    pub(super) fn new(
+        id: u64,
+        span: Span,
+        newest: Ts,
+        shape: u64,
+        contents: Contents,
+        path: PathBuf,
+    ) -> Segment {
+        let (marks, changed, toll) = Default::default();
+        Segment { id, span, newest, shape, contents, path, marks, changed, toll }
+    }
+
+    /// Reads and checks a column of the file.
+    pub fn column(&self, id: ColumnId) -> Result<Vec<ArrayRef>> {
+        read_column(&RealVfs, &self.path, &self.contents, id)
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Another number after each write to the span; `None`: there was none.
+    pub fn changed(&self) -> Option<u64> {
+        Some(self.changed.load(SeqCst)).filter(|version| *version != 0)
+    }
+
+    /// How many keys have changed.
+    pub fn marks(&self) -> usize {
+        self.marks.lock().len()
+    }
+
+    /// Adds to what readers have paid for its marks, in a unit of theirs; answers the sum.
+    pub fn pay(&self, toll: u64) -> u64 {
+        self.toll.fetch_add(toll, Relaxed) + toll
+    }
+
+    pub(super) fn most_marks(&self) -> usize {
+        self.contents.rows / MOST_MARKED_PART + FEW_MARKS
+    }
+
+    /// Marks a key that the engine's change `version` writes; answers the memory that this takes.
+    pub(super) fn mark(&self, key: &[u8], version: u64) -> usize {
+        let mut marks = self.marks.lock();
+        self.changed.store(version, SeqCst);
+        if marks.contains(key) {
+            return 0;
+        }
+        marks.insert(key.into());
+        key.len() + MARK_BYTES
+    }
+
+    pub(super) fn mark_bytes(&self) -> usize {
+        self.marks.lock().iter().map(|key| key.len() + MARK_BYTES).sum()
+    }
+
+    /// The snapshot is from before the look at the marks: a change that it shows has made all of its marks.
+    pub(super) fn delta(&self, snapshot: &LsmSnapshot, ts: Ts) -> Result<Delta> {
+        let (keys, changed): (Vec<_>, _) = {
+            let marks = self.marks.lock();
+            (marks.iter().cloned().collect(), self.changed.load(SeqCst))
+        };
+        let (mut rows, mut newest) = (Vec::with_capacity(keys.len()), Ts::ZERO);
+        for key in keys {
+            let mut version = snapshot.get_le_ts(&key, Ts::MAX, ReadMode::Block)?;
+            let at = version.as_ref().map_or(Ts::ZERO, |(at, _)| *at);
+            newest = newest.max(at);
+            if at > ts {
+                version = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;
+            }
+            let row = match &version {
+                Some((_, value)) => mvcc::read_version(value)?.row.map(|row| value.slice_ref(row)),
+                None => None,
+            };
+            rows.push((key, row));
+        }
+        let lasts = newest <= ts && changed <= snapshot.version();
+        Ok(Delta { rows, lasts: lasts.then_some((newest, changed)) })
+    }
+}
