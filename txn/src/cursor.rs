@@ -8,8 +8,6 @@ use storage::engine::{AnyIter, AnySnapshot, Direction, Iter, ReadMode, Snapshot,
 use storage::mvcc;
 use storage::{Error, Result, Ts};
 
-use crate::key;
-
 /// Versions of one key that are stepped over before seeking.
 const STEPS: usize = 8;
 
@@ -185,7 +183,7 @@ impl Cursor {
             if user < &self.span.lo[..] {
                 return Ok(false);
             }
-            let inside = key::contains(&self.span, user);
+            let inside = self.span.contains(user);
             self.key.clear();
             self.key.extend_from_slice(user);
             if self.collect_backward()? && inside {

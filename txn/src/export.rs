@@ -12,7 +12,7 @@ use storage::mvcc;
 use crate::cursor::engine_span;
 use crate::large::files::Files;
 use crate::pins::Pin;
-use crate::{Error, Result, TxnDb, key};
+use crate::{Error, Result, TxnDb};
 
 /// Versions that are looked at under one snapshot of the engine: holding it for long would pin files.
 const LOOK_AT: usize = 100_000;
@@ -108,7 +108,7 @@ impl Export {
                     break;
                 }
                 let (user, ts) = mvcc::split(iter.key()).map_err(Error::from)?;
-                if ts <= self.ts() && key::contains(span, user) {
+                if ts <= self.ts() && span.contains(user) {
                     show(iter.key(), (user, ts), iter.value())?;
                 }
                 valid = iter.next().map_err(Error::from)?;

@@ -93,7 +93,7 @@ impl Taps {
 
 impl Tap {
     fn wants(&self, key: &[u8]) -> bool {
-        self.spans.iter().any(|span| key::contains(span, key))
+        self.spans.iter().any(|span| span.contains(key))
     }
 
     fn note(&mut self, op: Op<'_>) {
@@ -122,7 +122,7 @@ impl Unseen {
     }
 
     fn has(&self, user: &[u8]) -> bool {
-        self.0.get(key::index_prefix(user)).is_some_and(|(span, _)| key::contains(span, user))
+        self.0.get(key::index_prefix(user)).is_some_and(|(span, _)| span.contains(user))
     }
 }
 

@@ -109,11 +109,6 @@ pub(crate) fn rest(span: Span, from: Vec<u8>) -> Option<Span> {
     some.then_some(Span { lo: from, hi: span.hi })
 }
 
-/// Whether a key lies in a span.
-pub(crate) fn contains(span: &Span, key: &[u8]) -> bool {
-    key >= &span.lo[..] && (span.hi.is_empty() || key < &span.hi[..])
-}
-
 /// What part of the key space a span touches, as coarse as the fences need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Coverage {

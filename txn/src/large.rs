@@ -165,11 +165,7 @@ impl Large {
     }
 
     pub(crate) fn touches(&self, span: &Span) -> bool {
-        self.extent
-            .read()
-            .spans()
-            .iter()
-            .any(|own| (span.hi.is_empty() || own.lo < span.hi) && (own.hi.is_empty() || span.lo < own.hi))
+        self.spans().iter().any(|own| own.meets(span))
     }
 
     pub(crate) fn spans(&self) -> Vec<Span> {

@@ -6,7 +6,7 @@
 //! 2. Rows are read through a `ReadView` (`view`): own writes first (`buffer`), then the fence
 //!    (`participant::highwater`, `participant::inflight`), then the row cache (`participant::cache`),
 //!    then the engine. Spans are read by a `Scan` (`scan`, over the rows that are `live`) into a `KvBlock`
-//!    (`block`), in `pieces` by several threads.
+//!    (`block`), in `pieces` by several threads, or through the engine's `columnar` copies.
 //! 3. Rows to change are locked (`lock`): a hint that makes others wait. What was locked is remembered
 //!    as required; under SERIALIZABLE everything that was read is (`reads`). A row that got another key while it was
 //!    waited for is found there (`moves`).
@@ -32,6 +32,7 @@ mod block;
 mod buffer;
 mod bulk;
 mod clock;
+mod columnar;
 mod commit;
 mod cursor;
 mod db;

@@ -127,6 +127,7 @@ impl Replica {
         self.db.restore_safe_point()?;
         let removed = std::mem::take(&mut *self.removed.lock());
         let engine = self.db.backend.engine();
+        engine.copies().map_or(Ok(()), |copies| copies.sweep())?;
         Ok(removed.iter().try_for_each(|(space, span)| engine.reclaim(*space, span))?)
     }
 }

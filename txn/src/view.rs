@@ -53,9 +53,10 @@ impl Overlay {
         }
     }
 
-    fn touches(&self, span: &Span) -> bool {
-        let spilled = self.large.get().is_some_and(|large| large.touches(span));
-        spilled || !self.buffer.read().page(span, Direction::Forward, None, self.limit, 1).is_empty()
+    pub(crate) fn touches(&self, span: &Span) -> bool {
+        // The buffer first: what leaves it meanwhile is in the area.
+        let buffered = !self.buffer.read().page(span, Direction::Forward, None, self.limit, 1).is_empty();
+        buffered || self.large.get().is_some_and(|large| large.touches(span))
     }
 
     fn spilled(&self, key: &[u8]) -> bool {

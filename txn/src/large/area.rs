@@ -347,7 +347,7 @@ impl AreaCursor {
             let (found, at) = split(self.iter.key(), self.skip)?;
             if self.writes.is_empty() {
                 // The engine's bounds are a little wider than the span.
-                if crate::key::contains(&self.span, found) {
+                if self.span.contains(found) {
                     self.key.clear();
                     self.key.extend_from_slice(found);
                     self.writes.push(read(at, self.iter.value())?);

@@ -104,7 +104,7 @@ fn first_in_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<O
         return Ok(None);
     };
     let mut entries = area::Search::open(&db.backend.snapshot(), RANGE, other.id)?;
-    for key in run.new_keys(index).filter(|key| key::contains(span, key)) {
+    for key in run.new_keys(index).filter(|key| span.contains(key)) {
         if entries.has(key)? && !other.held(db, key)?.is_none() {
             return Ok(Some(Key::copy_from_slice(key)));
         }

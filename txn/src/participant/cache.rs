@@ -141,7 +141,7 @@ impl RowCache {
         for generation in &self.generations {
             generation.fetch_add(1, SeqCst);
         }
-        let keep = |key: &Key| !spans.iter().any(|span| key::contains(span, key));
+        let keep = |key: &Key| !spans.iter().any(|span| span.contains(key));
         for Padded(shard) in &self.shards {
             let mut shard = shard.lock();
             shard.young.retain(|key, _| keep(key));

@@ -245,7 +245,7 @@ impl InFlight {
                 continue;
             }
             for (key, entry) in shard.keys.lock().iter() {
-                if key::contains(span, key) && !slots.iter().any(|slot| Arc::ptr_eq(slot, &entry.slot)) {
+                if span.contains(key) && !slots.iter().any(|slot| Arc::ptr_eq(slot, &entry.slot)) {
                     slots.push(entry.slot.clone());
                 }
             }

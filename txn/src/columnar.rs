@@ -1,0 +1,60 @@
+//! Reading a snapshot through the engine's columnar copies (`storage::engine::lsm::Copies`).
+//!
+//! Claim: a segment that `ReadView::segments` answers, with its delta laid over, is what a scan of its span would
+//! show. Why: the span is fenced first, so every commit that the view must see has been applied, and has marked its keys
+//! or ended the segment. What the engine's data space does not hold, own writes and large transactions that are not
+//! resolved, rules the segment out. So does a version in it that is newer than the view.
+
+use std::sync::Arc;
+
+use storage::engine::lsm::{Copies, Delta, Segment};
+use storage::engine::{Direction, Engine as _, Span};
+
+use crate::{Error, ReadView, Result, TxnDb};
+
+impl TxnDb {
+    /// The node's columnar copies; `None`: its engine keeps none.
+    pub fn copies(&self) -> Option<Copies<'_>> {
+        self.backend.engine().copies()
+    }
+
+    /// Whether committed rows are still on their way into a span: they will end the segments that they meet.
+    pub fn is_resolving(&self, span: &Span) -> bool {
+        self.participant.large.unresolved(storage::Ts::MAX).iter().any(|large| large.touches(span))
+    }
+}
+
+impl ReadView {
+    /// The segments that can stand for parts of a span, ascending; they may reach beyond it. Waits for commits under way,
+    /// as a scan does, and the whole span counts as read.
+    pub async fn segments(&self, span: &Span) -> Vec<Arc<Segment>> {
+        let Some(copies) = self.db().copies() else { return vec![] };
+        self.scan(span.clone(), Direction::Forward).fence().await;
+        if let Some(reads) = self.reads() {
+            reads.reach(reads.begin_span(), span, Direction::Forward, None);
+        }
+        // The list before the segments: what is resolved in between has ended those that it met.
+        let unresolved = self.db().participant.large.unresolved(self.ts());
+        let mut segments = copies.segments(span);
+        segments.retain(|segment| {
+            segment.newest <= self.ts()
+                && !unresolved.iter().any(|large| large.touches(&segment.span))
+                && !self.overlay().is_some_and(|overlay| overlay.touches(&segment.span))
+        });
+        segments
+    }
+
+    /// The rows that have changed in one of `segments`. May wait for the disk.
+    pub fn delta(&self, segment: &Segment) -> Result<Delta> {
+        let copies =
+            self.db().copies().ok_or(Error::Storage(storage::Error::Malformed { what: "segment" }))?;
+        let delta = copies.delta(segment, self.ts())?;
+        self.check()?;
+        Ok(delta)
+    }
+
+    /// Fails when the view is not good any more, as every read of it would.
+    pub fn check(&self) -> Result<()> {
+        self.db().check_age(self.ts())
+    }
+}
