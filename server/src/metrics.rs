@@ -21,6 +21,7 @@ pub(crate) fn page(shared: &Shared) -> String {
         connections(&mut page, &shared.role, &leading);
         sessions_and_transactions(&mut page, &leading);
         garbage(&mut page, &leading);
+        columnar_work(&mut page, &leading);
         sagas(&mut page, &leading);
         schedules(&mut page, &leading);
         followers(&mut page, node);
@@ -177,6 +178,38 @@ fn garbage(page: &mut Page, leading: &Leading) {
         "Dropped tables and indexes whose storage was freed",
         total.erased_spans,
     );
+}
+
+fn columnar_work(page: &mut Page, leading: &Leading) {
+    let (work, now) =
+        (&leading.sql.columnar, leading.sql.db.copies().map(|copies| copies.totals()).unwrap_or_default());
+    page.gauge(
+        "phantomdb_columnar_segments",
+        "Segments of columnar copies on this node",
+        now.segments as f64,
+    );
+    page.gauge("phantomdb_columnar_file_bytes", "Bytes of their files", now.file_bytes as f64);
+    page.gauge(
+        "phantomdb_columnar_delta_bytes",
+        "Bytes of memory that name their changed rows",
+        now.delta_bytes as f64,
+    );
+    for (name, help, count) in [
+        ("phantomdb_columnar_segments_built", "Segments that were made from rows", &work.segments_built),
+        ("phantomdb_columnar_segments_read", "Segments that scans have read", &work.segments_read),
+        (
+            "phantomdb_columnar_segments_skipped",
+            "Segments that scans ruled out by the bounds of their columns",
+            &work.segments_skipped,
+        ),
+        (
+            "phantomdb_columnar_segments_damaged",
+            "Segments whose file was damaged or missing; they are made again",
+            &work.segments_damaged,
+        ),
+    ] {
+        page.counter(name, help, count.load(std::sync::atomic::Ordering::Relaxed));
+    }
 }
 
 fn sagas(page: &mut Page, leading: &Leading) {

@@ -3,16 +3,18 @@
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
 //! - `collector`: garbage collection. `balance`: memory between store and queries.
 //! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
-//! - `followers`: streams to the nodes that run queries for this one.
+//! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
 
 mod balance;
 mod bootstrap;
 mod collector;
+mod columnar;
 mod followers;
 mod pending_rows;
 mod sagas;
 mod temporary;
 
+pub use columnar::ColumnarWork;
 pub(crate) use followers::{Fenced, Followers, Line};
 pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
@@ -60,6 +62,7 @@ pub struct SqlNode {
     pub usage: Arc<Usage>,
     /// Rows of the system catalogs that were looked up.
     pub(crate) catalogs: CatalogShelf,
+    pub columnar: ColumnarWork,
     pub jobs: Arc<Jobs>,
     pub sagas: Arc<Sagas>,
     pub system: Arc<SystemSettings>,
@@ -125,6 +128,7 @@ impl SqlNode {
             row_ids: Counter::new("row", 1),
             sequences: Sequences::default(),
             prepared: Arc::default(),
+            columnar: ColumnarWork::default(),
             jobs: Arc::default(),
             sagas: Arc::default(),
             system: Arc::default(),

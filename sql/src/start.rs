@@ -15,5 +15,6 @@ pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> 
     let node = SqlNode::load(db, options, engine).await?;
     migration::run(&node).await;
     jobs::start(&node);
+    batch::columnar::start(&node)?;
     Ok(node)
 }

@@ -11,9 +11,11 @@
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
 //! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
 //! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint;
-//! `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row.
+//! `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row;
+//! `columnar`: what it wants of its columnar copy.
 
 mod codec;
+mod columnar;
 mod current;
 mod exclusion;
 mod index;
@@ -28,6 +30,7 @@ mod violation;
 
 pub use codec::TableCodec;
 pub(crate) use codec::{RowEncoder, layout_columns};
+pub(crate) use columnar::{Columnar, CopyForm};
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use inverted::{Class, Inverted, InvertedColumn, Operator, Search, Side};

@@ -183,13 +183,13 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
         matches!(name, "fillfactor" | "toast_tuple_target" | "parallel_workers" | "vacuum_truncate")
             || name.starts_with("autovacuum_")
     };
-    match options.iter().find(|(name, _)| !heap(name)) {
-        None => Ok(()),
-        Some((name, _)) => Err(SqlError::new(
-            SqlState::INVALID_PARAMETER_VALUE,
-            format!("unrecognized parameter \"{name}\""),
-        )),
+    for (name, value) in options {
+        if !heap(name) && !crate::table::CopyForm::takes(name, value)? {
+            let message = format!("unrecognized parameter \"{name}\"");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
     }
+    Ok(())
 }
 
 /// Makes the row layout of the columns as they are now the newest one.

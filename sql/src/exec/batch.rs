@@ -14,7 +14,7 @@
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
-//! Memory and threads are those of `resources`.
+//! `scan` reads tables, from their rows or from the copies that `columnar` builds. Memory and threads are those of `resources`.
 //!
 //! Queries over large tables run in several partitions. What runs more than once inside a query stays in
 //! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned.
@@ -22,6 +22,7 @@
 mod aggregate;
 mod apply;
 mod column;
+pub(crate) mod columnar;
 mod decimal;
 mod decode;
 mod env;

@@ -1,14 +1,14 @@
 //! Columns of large tables that stay in memory after a scan, for the next one.
 //!
-//! They belong to a table's contents, which the store names by a stamp (`txn::Stamp`): a scan whose view
-//! has another stamp starts anew, and what was kept goes. Columns are kept by the pieces that a table's rows
-//! are read in, so that a scan that needs one more column reads only that one.
+//! They are kept by piece, so that a scan that needs one more column reads only that one. Where a table has a columnar
+//! copy its pieces are segments, which never change. Those of any other table belong to a stamp of the store
+//! (`txn::Stamp`): a scan whose view has another stamp starts anew, and what was kept goes.
 //!
 //! A column goes as a whole, the one that was not used for longest first. A new column takes the place of one only
 //! if it was wanted before, and since that one was: what is read again and again comes in, and of columns that are
 //! read in turn, and do not fit together, some stay.
 //!
-//! Locks, in order: the list of tables, a table's uses, a piece's columns.
+//! Locks, in order: the list of tables, a table's slots.
 
 use datafusion::arrow::array::ArrayRef;
 use parking_lot::Mutex;
@@ -16,8 +16,9 @@ use rustc_hash::FxHashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use storage::Ts;
 use storage::engine::Span;
-use txn::Stamp;
+use txn::{KvBlock, Stamp};
 
 /// The kept columns of all tables.
 #[derive(Default)]
@@ -28,71 +29,83 @@ pub(crate) struct ColumnStore {
     clock: AtomicU64,
 }
 
-/// One table's contents, cut into pieces.
+/// What a table's kept columns are made of.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Contents {
+    /// With what its user-defined types were (`TableCodec::shown_version`): others show other values.
+    Rows(Stamp, u64),
+    Segments,
+}
+
+/// What is kept of one table. A piece goes by its segment's id, or by its place among `spans`.
 pub(crate) struct Table {
-    stamp: Stamp,
-    /// What its user-defined types were (`TableCodec::shown_version`): others show other values.
-    types: u64,
-    pub(crate) pieces: Vec<Piece>,
-    /// By position in the table; `None`: there are newer contents, nothing is added any more.
-    uses: Mutex<Option<FxHashMap<usize, Use>>>,
+    contents: Contents,
+    pub(crate) spans: Vec<Span>,
+    /// `None`: there are newer contents, nothing is added any more.
+    slots: Mutex<Option<FxHashMap<Slot, Column>>>,
+    /// The segments of the last `forget_but`.
+    segments: Mutex<Vec<u64>>,
 }
 
-/// The rows between two keys.
-pub(crate) struct Piece {
-    pub(crate) span: Span,
-    pub(crate) columns: Mutex<Columns>,
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) enum Slot {
+    /// By position in the table.
+    Column(usize),
+    Keys,
+    Patch,
+    Rows,
 }
 
-/// A piece's columns by their position in the table, each in batches of `BATCH_ROWS` rows and a rest.
+/// What a slot holds of one piece.
+#[derive(Clone)]
+pub(crate) enum Kept {
+    /// Of `BATCH_ROWS` rows each, and a rest.
+    Batches(Arc<[ArrayRef]>),
+    Patch(Arc<Patch>),
+    Rows(usize),
+}
+
+/// What makes a segment's rows those of a snapshot.
 #[derive(Default)]
-pub(crate) struct Columns {
-    /// Rows of the piece; `None`: it has not been read.
-    pub(crate) rows: Option<usize>,
-    pub(crate) arrays: FxHashMap<usize, Arc<[ArrayRef]>>,
+pub(crate) struct Patch {
+    /// See `Delta::lasts`.
+    pub(crate) lasts: Option<(Ts, u64)>,
+    /// Places of the segment's rows that do not count, ascending.
+    pub(crate) stale: Vec<usize>,
+    /// The rows that do, ascending by key.
+    pub(crate) rows: KvBlock,
 }
 
-/// A column that scans have wanted, all pieces together.
-#[derive(Clone, Copy, Debug, Default)]
-struct Use {
+/// A slot that scans have wanted, all pieces together.
+#[derive(Default)]
+struct Column {
     /// The last scan that wanted it, and the one before.
     last: u64,
     before: u64,
-    /// What is kept of it.
     bytes: usize,
-}
-
-/// A column of a piece that has just been read, and the bytes that it takes.
-pub(crate) struct NewColumn {
-    pub(crate) position: usize,
-    /// See `Table::wanted_before`.
-    pub(crate) before: u64,
-    pub(crate) arrays: Vec<ArrayRef>,
-    pub(crate) bytes: usize,
+    pieces: FxHashMap<u64, (Kept, usize)>,
 }
 
 impl ColumnStore {
-    /// The table's kept contents for a stamp, about to be scanned for the columns at `positions`; `cut` makes
-    /// the pieces of a table that has none. Also answers the bytes of older contents, which are gone.
+    /// What is kept of a table's contents, about to be scanned for `slots`; `cut` makes the spans of new contents. Also
+    /// answers the bytes of older contents, which are gone.
     pub(crate) fn table<E>(
         &self,
-        span: &Span,
-        (stamp, types): (Stamp, u64),
-        positions: &[usize],
+        prefix: &[u8],
+        contents: Contents,
+        slots: impl Iterator<Item = Slot>,
         cut: impl FnOnce() -> Result<Vec<Span>, E>,
     ) -> Result<(Arc<Table>, usize), E> {
         let now = self.clock.fetch_add(1, Ordering::Relaxed) + 1;
-        let same = |table: &&Arc<Table>| table.stamp == stamp && table.types == types;
-        let known = self.tables.lock().get(&span.lo).filter(same).cloned();
+        let known = self.tables.lock().get(prefix).filter(|table| table.contents == contents).cloned();
         if let Some(table) = known {
-            table.touch(positions, now);
+            table.touch(slots, now);
             return Ok((table, 0));
         }
-        let piece = |span| Piece { span, columns: Mutex::default() };
-        let pieces = cut()?.into_iter().map(piece).collect();
-        let table = Arc::new(Table { stamp, types, pieces, uses: Mutex::new(Some(FxHashMap::default())) });
-        table.touch(positions, now);
-        let old = self.tables.lock().insert(span.lo.clone(), table.clone());
+        let empty = Mutex::new(Some(FxHashMap::default()));
+        let table = Arc::new(Table { contents, spans: cut()?, slots: empty, segments: Mutex::default() });
+        table.touch(slots, now);
+        let old = self.tables.lock().insert(prefix.to_vec(), table.clone());
         Ok((table, old.map_or(0, |old| old.end())))
     }
 
@@ -105,69 +118,83 @@ impl ColumnStore {
     pub(super) fn give_up_unused_since(&self, scan: u64) -> Option<usize> {
         let tables = self.tables.lock();
         let oldest = tables.values().filter_map(|table| table.oldest().map(|found| (found, table)));
-        let ((last, position), table) = oldest.min_by_key(|((last, _), _)| *last)?;
-        (last < scan).then(|| table.forget(position))
+        let ((last, slot), table) = oldest.min_by_key(|((last, _), _)| *last)?;
+        (last < scan).then(|| table.forget(slot))
     }
 }
 
 impl Table {
-    /// Keeps columns of a piece, and answers the bytes that this does not take: of columns that another scan
-    /// has left there meanwhile, and of all if there are newer contents.
-    pub(crate) fn keep(&self, piece: usize, rows: usize, new: Vec<NewColumn>) -> usize {
-        let mut uses = self.uses.lock();
-        let Some(uses) = &mut *uses else { return new.iter().map(|column| column.bytes).sum() };
-        let mut columns = self.pieces[piece].columns.lock();
-        columns.rows = Some(rows);
-        let mut spare = 0;
-        for NewColumn { position, arrays, bytes, .. } in new {
-            if columns.arrays.contains_key(&position) {
-                spare += bytes;
-                continue;
-            }
-            columns.arrays.insert(position, arrays.into());
-            uses.entry(position).or_default().bytes += bytes;
+    pub(crate) fn get(&self, slot: Slot, piece: u64) -> Option<Kept> {
+        Some(self.slots.lock().as_ref()?.get(&slot)?.pieces.get(&piece)?.0.clone())
+    }
+
+    pub(crate) fn batches(&self, slot: Slot, piece: u64) -> Option<Arc<[ArrayRef]>> {
+        match self.get(slot, piece)? {
+            Kept::Batches(batches) => Some(batches),
+            Kept::Patch(_) | Kept::Rows(_) => None,
         }
+    }
+
+    /// Keeps what takes `bytes`, and answers the bytes that are free again: of what was in its place, or its own if there
+    /// are newer contents.
+    pub(crate) fn keep(&self, slot: Slot, piece: u64, kept: Kept, bytes: usize) -> usize {
+        let mut slots = self.slots.lock();
+        let Some(slots) = &mut *slots else { return bytes };
+        let column = slots.entry(slot).or_default();
+        let spare = column.pieces.insert(piece, (kept, bytes)).map_or(0, |(_, bytes)| bytes);
+        column.bytes = column.bytes + bytes - spare;
         spare
     }
 
-    fn touch(&self, positions: &[usize], now: u64) {
-        if let Some(uses) = &mut *self.uses.lock() {
-            for position in positions {
-                let of = uses.entry(*position).or_default();
-                (of.before, of.last) = (of.last, now);
+    /// Forgets the segments that have ended; answers their bytes.
+    pub(crate) fn forget_but(&self, mut segments: Vec<u64>) -> usize {
+        segments.sort_unstable();
+        if std::mem::replace(&mut *self.segments.lock(), segments.clone()) == segments {
+            return 0;
+        }
+        let mut freed = 0;
+        for column in self.slots.lock().iter_mut().flat_map(|slots| slots.values_mut()) {
+            let ended = column.pieces.extract_if(|id, _| segments.binary_search(id).is_err());
+            let bytes: usize = ended.map(|(_, (_, bytes))| bytes).sum();
+            column.bytes -= bytes;
+            freed += bytes;
+        }
+        freed
+    }
+
+    fn touch(&self, wanted: impl Iterator<Item = Slot>, now: u64) {
+        if let Some(slots) = &mut *self.slots.lock() {
+            for slot in wanted {
+                let column = slots.entry(slot).or_default();
+                (column.before, column.last) = (column.last, now);
             }
         }
     }
 
-    /// The scan before the last one that wanted a column; 0: there was none.
-    pub(crate) fn wanted_before(&self, position: usize) -> u64 {
-        self.uses.lock().as_ref().and_then(|uses| uses.get(&position)).map_or(0, |of| of.before)
+    /// The scan before the last one that wanted a slot; 0: there was none.
+    pub(crate) fn wanted_before(&self, slot: Slot) -> u64 {
+        self.slots.lock().as_ref().and_then(|slots| slots.get(&slot)).map_or(0, |column| column.before)
     }
 
-    /// The last use and the position of the column that was not used for longest.
-    fn oldest(&self) -> Option<(u64, usize)> {
-        let uses = self.uses.lock();
-        let kept = uses.iter().flatten().filter(|(_, of)| of.bytes > 0);
-        kept.map(|(position, of)| (of.last, *position)).min()
+    /// The slot that was not used for longest, behind its last use.
+    fn oldest(&self) -> Option<(u64, Slot)> {
+        let slots = self.slots.lock();
+        let kept = slots.iter().flatten().filter(|(_, column)| column.bytes > 0);
+        kept.map(|(slot, column)| (column.last, *slot)).min()
     }
 
-    /// Forgets a column. Scans that are at it keep what they hold.
-    fn forget(&self, position: usize) -> usize {
-        let mut uses = self.uses.lock();
-        for piece in &self.pieces {
-            piece.columns.lock().arrays.remove(&position);
-        }
-        let of = uses.as_mut().and_then(|uses| uses.get_mut(&position));
-        of.map_or(0, |of| std::mem::take(&mut of.bytes))
+    /// Scans that are at it keep what they hold.
+    fn forget(&self, slot: Slot) -> usize {
+        let mut slots = self.slots.lock();
+        let Some(column) = slots.as_mut().and_then(|slots| slots.get_mut(&slot)) else { return 0 };
+        column.pieces.clear();
+        std::mem::take(&mut column.bytes)
     }
 
     /// There are newer contents: the bytes that these took.
     fn end(&self) -> usize {
-        let uses = self.uses.lock().take();
-        for piece in &self.pieces {
-            piece.columns.lock().arrays.clear();
-        }
-        uses.into_iter().flatten().map(|(_, of)| of.bytes).sum()
+        let slots = self.slots.lock().take();
+        slots.into_iter().flatten().map(|(_, column)| column.bytes).sum()
     }
 }
 

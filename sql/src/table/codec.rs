@@ -1,5 +1,6 @@
 //! A table's rows: values to key and row bytes, and back.
 
+use super::columnar::CopyForm;
 use super::current::UserTypes;
 use super::index::IndexCodec;
 use super::nested;
@@ -87,6 +88,7 @@ pub struct TableCodec {
     /// Those of the table, then what its writers keep of its successor.
     pub indexes: Vec<IndexCodec>,
     pub(super) usage: OnceLock<TableUsage>,
+    copy_form: OnceLock<CopyForm>,
 }
 
 impl TableCodec {
@@ -135,6 +137,7 @@ impl TableCodec {
             key,
             indexes,
             usage: OnceLock::new(),
+            copy_form: OnceLock::new(),
         }))
     }
 
@@ -164,6 +167,10 @@ impl TableCodec {
     /// All rows of the table.
     pub fn span(&self) -> Span {
         prefix_span(&self.prefix)
+    }
+
+    pub(crate) fn copy_form(&self) -> &CopyForm {
+        self.copy_form.get_or_init(|| CopyForm::of(self))
     }
 
     /// Rows and index entries together.

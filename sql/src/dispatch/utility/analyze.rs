@@ -3,6 +3,7 @@
 use super::relation;
 use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
 use crate::exec::access::ExecContext;
+use crate::exec::batch::columnar;
 use crate::info::SessionInfo;
 use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
@@ -52,6 +53,7 @@ pub(crate) async fn vacuum(
     for table in found {
         let (view, cancel) = (cx.txn.open(cx.node).fresh_view(), cx.cancel.clone());
         for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
+            complete_copy(&catalog, table, rows, cx).await?;
             let Some(usage) = usage(table) else { continue };
             // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
             let own = cx.txn.tally.growth(&usage);
@@ -60,6 +62,24 @@ pub(crate) async fn vacuum(
         }
     }
     Ok(())
+}
+
+/// Who asks for statistics is about to ask for rows. Queries do without a copy, so a full disk is no error.
+async fn complete_copy(
+    catalog: &CatalogSnapshot,
+    table: Oid,
+    rows: i64,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let Some(table) = catalog.table(table) else { return Ok(()) };
+    match columnar::complete(cx.node, table.database, table.oid, rows as f64, cx.cancel).await {
+        Err(error) if error.code() == SqlState::DISK_FULL => {
+            let message = format!("no disk space for the columnar copy of \"{}\"", table.name);
+            cx.warning(SqlError::new(SqlState::WARNING, message));
+            Ok(())
+        }
+        other => other,
+    }
 }
 
 /// Tables, each once, with the partitions below them.

@@ -13,7 +13,7 @@ use super::init_plan::answer_first;
 use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::serving;
-use super::scan::{KEPT, REMOVED, ScanExec};
+use super::scan::{COUNTS, ScanExec};
 use super::unary::UnaryExec;
 use crate::Result;
 use crate::exec::access::{ExecContext, members};
@@ -171,15 +171,17 @@ impl Printer<'_> {
         };
         let mut node = scan(&shown, &self.env.catalog, &self.env.info);
         node.parallel = exec.is_parallel();
+        if exec.reads_copy(None) {
+            node = of_copy(node);
+        }
         let own = node.estimate;
         node = self.measured(plan, node);
         node.estimate = Estimate { width: self.names.width(&plan.schema()), ..own };
         let metrics = plan.metrics().filter(|_| self.options.analyze);
-        let counts = [("Rows Removed by Filter", REMOVED), ("Rows from Kept Columns", KEPT)];
-        for (shown, name) in counts {
+        for name in COUNTS {
             let count = metrics.as_ref().and_then(|metrics| metrics.sum_by_name(name));
             if let Some(count) = count.map(|value| value.as_usize()).filter(|count| *count > 0) {
-                node.details.push((shown.into(), Detail::Count(count as u64)));
+                node.details.push((name.into(), Detail::Count(count as u64)));
             }
         }
         node
@@ -302,6 +304,12 @@ impl Printer<'_> {
         }
         node
     }
+}
+
+/// The step of a scan that reads segments.
+fn of_copy(scan: Node) -> Node {
+    let Node { kind, title, .. } = Node::new("Columnar Scan");
+    Node { kind, title, index: None, ..scan }
 }
 
 fn sorted(input: Estimate) -> Estimate {

@@ -31,8 +31,8 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use std::fmt;
 use std::sync::Arc;
 
-/// Rows of a batch: DataFusion's own default.
-pub(super) const BATCH_ROWS: usize = 8192;
+/// Rows of a batch: DataFusion's own default, which segments are read in.
+pub(super) const BATCH_ROWS: usize = storage::segment::BATCH_ROWS;
 
 /// Behind a table's own columns in the row that a scan reads stand its storage key, then the system columns: number -1
 /// at slot 1, and so on.

@@ -1,13 +1,18 @@
 //! Reads a table into columns, by several threads when it is large.
 //!
-//! `input` gives the columns of the table's rows in batches; those of a large table come by `piece`: from blocks
-//! of rows (`decode`), or from what an earlier scan left in memory (`columns`). `run` passes the filters over
-//! them and gathers what is left into full batches. One scan reads all members of a `family`.
+//! `input` goes through the tables: one scan reads all members of a `family`. A large one is `cut` into `pieces`, each a
+//! `segment` of its columnar copy, which its `zone`s may rule out, or a `piece` of rows (`decode`). Columns of both stay
+//! in memory (`resources::columns`). All pass the `sieve`, and `run` gathers what is left into full batches.
 
+mod cut;
 mod family;
 mod input;
 mod piece;
+mod pieces;
 mod run;
+mod segment;
+mod sieve;
+mod zone;
 
 use super::decode::shows_writers;
 use super::env::QueryEnv;
@@ -27,13 +32,14 @@ use datafusion::physical_plan::filter_pushdown::{
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream;
-use input::{Input, Shared};
+use input::{Input, Manner, Shared};
 use run::Running;
+use sieve::Sieve;
 use std::fmt;
 use std::sync::Arc;
 
 pub(super) use family::{Counts, Family, Member};
-pub(super) use run::{KEPT, REMOVED};
+pub(super) use run::COUNTS;
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
 const ONE_PARTITION: f64 = 50_000.0;
@@ -102,6 +108,15 @@ impl ScanExec {
         self.partitions > 1
     }
 
+    fn manner(&self) -> Manner {
+        Manner { large: self.large, parallel: self.is_parallel() }
+    }
+
+    /// Whether it reads the columnar copy of its table, or of a member.
+    pub(super) fn reads_copy(&self, member: Option<&Member>) -> bool {
+        self.manner().reads_copy(&self.plan, member, &self.env)
+    }
+
     /// The same scan with nothing run yet.
     fn fresh(&self, dynamic_filters: Vec<Arc<dyn PhysicalExpr>>) -> ScanExec {
         let plan = ScanPlan { dynamic_filters, ..(*self.plan).clone() };
@@ -154,11 +169,11 @@ impl ExecutionPlan for ScanExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let memory = context.memory_pool().clone();
-        let shared = self.is_parallel().then(|| self.shared.clone());
-        let input = Input::new(&self.plan, &self.env, self.large, shared, memory);
+        let shared = if self.is_parallel() { self.shared.clone() } else { Arc::default() };
+        let sieve = Sieve::new(&self.plan, self.schema());
+        let input = Input::new(&self.plan, &self.env, self.manner(), shared, sieve, memory);
         let (rows, batch) = (self.schema(), context.session_config().batch_size());
-        let running =
-            Running::new(self.plan.clone(), self.env.clone(), input, rows, batch, &self.metrics, partition);
+        let running = Running::new(self.env.clone(), input, rows, batch, &self.metrics, partition);
         let next = |running: Running| async move { running.next().await.map_err(to_df) };
         Ok(adapt_df(self.schema(), stream::try_unfold(running, next)))
     }

@@ -1,6 +1,6 @@
 //! The scan of a family as an Append over its members.
 
-use super::Printer;
+use super::{Printer, of_copy};
 use crate::exec::batch::scan::{Family, Member, ScanExec};
 use crate::plan::explain::append::{append, member_alias};
 use crate::plan::explain::{Actual, Detail, Node};
@@ -16,7 +16,7 @@ impl Printer<'_> {
         let members = family.members.iter().enumerate().map(|(at, member)| {
             let mut node = self.member(member, &member_alias(alias, at, all), whole.actual);
             (node.parallel, node.estimate.width) = (exec.is_parallel(), whole.estimate.width);
-            node
+            if exec.reads_copy(Some(member)) { of_copy(node) } else { node }
         });
         let mut node = append(members.collect(), 0);
         if all != 1 {

@@ -1,47 +1,80 @@
 //! Where a scan's columns come from.
 //!
-//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table is cut into
-//! pieces: each partition, if there are several, takes the next one until none is left (`piece`), and leaves its
-//! columns for later scans when the table's contents have a name. The members of a family are read so one after the other.
+//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table, and one that asks for a
+//! columnar copy, is read in `pieces`. The members of a family are read so one after the other.
 
-use super::piece::PieceReader;
+use super::cut::{copy_of, is_allowed, serves};
+use super::pieces::{Pieces, Taker};
+use super::sieve::Sieve;
 use super::{Member, ONE_PARTITION, ScanPlan};
-use crate::exec::access::read::{Cursor, row_span};
+use crate::Result;
+use crate::exec::access::read::Cursor;
 use crate::exec::batch::decode::{RowDecoder, shows_writers};
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
 use crate::plan::{Access, TableRead};
-use crate::resources::columns::Table;
-use crate::resources::memory::QueryMemory;
-use crate::{Result, txn_error};
-use datafusion::arrow::array::ArrayRef;
+use crate::table::Columnar;
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use storage::engine::Span;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::OnceCell;
 
-/// Rows that a piece should have, and the most pieces of a table.
-const PIECE_ROWS: f64 = 65_536.0;
-const MOST_PIECES: f64 = 4096.0;
-
-/// The pieces of a table, and which one is next.
-#[derive(Default)]
-struct Pieces {
-    cut: OnceCell<Cut>,
-    next: AtomicUsize,
+/// What is left of some rows behind the sieve.
+pub(super) struct Sifted {
+    pub(super) batches: Vec<RecordBatch>,
+    /// How many were looked at.
+    pub(super) rows: usize,
+    pub(super) origin: Origin,
 }
 
-impl std::fmt::Debug for Pieces {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Pieces")
+pub(super) enum Origin {
+    Rows,
+    /// Columns that an earlier scan has made of rows.
+    KeptRows,
+    Segment,
+    /// A segment whose file was not needed.
+    KeptSegment,
+    /// The changed rows of a segment that has none to give itself.
+    Skipped,
+}
+
+impl Sifted {
+    pub(super) fn none(origin: Origin) -> Sifted {
+        Sifted { batches: vec![], rows: 0, origin }
+    }
+
+    pub(super) fn of(sieve: &Sieve, columns: &[ArrayRef], rows: usize, origin: Origin) -> Result<Sifted> {
+        Ok(Sifted { batches: sieve.sift_all(columns, rows)?.into_iter().collect(), rows, origin })
     }
 }
 
-enum Cut {
-    /// Contents that later scans may find again.
-    Kept(Arc<Table>),
-    Read(Vec<Span>),
+/// How a scan is run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Manner {
+    /// It is of many rows; it has several partitions.
+    pub(super) large: bool,
+    pub(super) parallel: bool,
+}
+
+impl Manner {
+    fn by_pieces(self, Part { read, positions, rows, .. }: &Part) -> bool {
+        let asks =
+            read.codec.copy_form().mode == Columnar::On && !shows_writers(positions, read.codec.width());
+        // A part of a table may be a few rows, read again and again by one thread.
+        let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());
+        matches!(read.access, Access::Rows(_)) && (is_long || asks)
+    }
+
+    /// Whether a scan that began now would read segments of the table, or of a member.
+    pub(super) fn reads_copy(self, plan: &ScanPlan, member: Option<&Member>, env: &QueryEnv) -> bool {
+        Part::of(plan, 0, member).is_ok_and(|part| {
+            let codec = &part.read.codec;
+            self.by_pieces(&part)
+                && is_allowed(env)
+                && copy_of(codec, env).iter().any(|segment| serves(segment, codec, &part.positions))
+        })
+    }
 }
 
 /// What the partitions of one run share: the tables that it reads.
@@ -62,9 +95,8 @@ pub(super) struct Input {
     plan: Arc<ScanPlan>,
     env: Arc<QueryEnv>,
     memory: Arc<dyn MemoryPool>,
-    /// The scan is of many rows; it has several partitions.
-    large: bool,
-    parallel: bool,
+    manner: Manner,
+    sieve: Sieve,
     shared: Arc<Shared>,
     /// Position of the next table among those of the run.
     next: usize,
@@ -72,48 +104,44 @@ pub(super) struct Input {
 }
 
 /// A table with the columns that are read of it.
-struct Part {
+pub(super) struct Part {
     member: usize,
-    read: Arc<TableRead>,
-    positions: Vec<usize>,
-    rows: f64,
+    pub(super) read: Arc<TableRead>,
+    pub(super) positions: Vec<usize>,
+    pub(super) rows: f64,
+}
+
+impl Part {
+    /// The scan's table, or the member at that place of its family.
+    fn of(plan: &ScanPlan, place: usize, member: Option<&Member>) -> Result<Part> {
+        let (read, rows) = member.map_or((&plan.read, plan.size.all), |own| (&own.read, own.size.all));
+        let positions = match member {
+            Some(member) => member.positions(&plan.positions, plan.read.codec.width())?,
+            None => plan.positions.clone(),
+        };
+        Ok(Part { member: place, read: read.clone(), positions, rows })
+    }
 }
 
 enum Source {
     /// A read by one partition; opened by the first call. `true`: the cursor's block is new.
-    Rows { cursor: Option<(Cursor, bool)>, decoder: RowDecoder },
-    Pieces {
-        pieces: Arc<Pieces>,
-        /// The piece in hand.
-        piece: Option<PieceReader>,
+    Rows {
+        cursor: Option<(Cursor, bool)>,
+        decoder: RowDecoder,
     },
+    Pieces(Taker),
 }
 
 impl Input {
-    /// Without `shared` one partition reads all.
     pub(super) fn new(
         plan: &Arc<ScanPlan>,
         env: &Arc<QueryEnv>,
-        large: bool,
-        shared: Option<Arc<Shared>>,
+        manner: Manner,
+        shared: Arc<Shared>,
+        sieve: Sieve,
         memory: Arc<dyn MemoryPool>,
     ) -> Input {
-        let (parallel, shared) = (shared.is_some(), shared.unwrap_or_default());
-        Input {
-            plan: plan.clone(),
-            env: env.clone(),
-            memory,
-            large,
-            parallel,
-            shared,
-            next: 0,
-            reading: None,
-        }
-    }
-
-    /// Whether what came last was in memory.
-    pub(super) fn is_kept(&self) -> bool {
-        matches!(&self.reading, Some((_, Source::Pieces { piece: Some(piece), .. })) if piece.is_kept())
+        Input { plan: plan.clone(), env: env.clone(), memory, manner, sieve, shared, next: 0, reading: None }
     }
 
     /// The member of the family that what came last is of.
@@ -121,20 +149,20 @@ impl Input {
         self.plan.family.as_ref()?.members.get(self.reading.as_ref()?.0.member)
     }
 
-    /// The next columns and their number of rows.
-    pub(super) async fn next(&mut self) -> Result<Option<(Vec<ArrayRef>, usize)>> {
+    pub(super) async fn next(&mut self) -> Result<Option<Sifted>> {
         loop {
-            let batch = match &mut self.reading {
+            let sifted = match &mut self.reading {
                 None => None,
                 Some((part, Source::Rows { cursor, decoder })) => {
-                    next_rows(part, &self.env, cursor, decoder).await?
+                    let batch = next_rows(part, &self.env, cursor, decoder).await?;
+                    batch
+                        .map(|(columns, rows)| Sifted::of(&self.sieve, &columns, rows, Origin::Rows))
+                        .transpose()?
                 }
-                Some((part, Source::Pieces { pieces, piece })) => {
-                    next_of_pieces(part, &self.env, pieces, piece, &self.memory).await?
-                }
+                Some((part, Source::Pieces(taker))) => taker.next(part, &self.env, &self.sieve).await?,
             };
-            if batch.is_some() {
-                return Ok(batch);
+            if sifted.is_some() {
+                return Ok(sifted);
             }
             self.reading = self.next_table().await?;
             if self.reading.is_none() {
@@ -151,31 +179,24 @@ impl Input {
             self.next += 1;
             self.env.cancel.check()?;
             let member = self.plan.family.as_ref().map(|family| &family.members[share.member]);
-            let (read, rows) =
-                member.map_or((&self.plan.read, self.plan.size.all), |own| (&own.read, own.size.all));
-            // A part of a table may be a few rows, read again and again by one thread.
-            let by_pieces = self.large
-                && matches!(read.access, Access::Rows(_))
-                && ((self.parallel && rows >= ONE_PARTITION) || read.access.is_whole());
+            let part = Part::of(&self.plan, share.member, member)?;
+            let by_pieces = self.manner.by_pieces(&part);
             let is_first = !share.is_begun.swap(true, Ordering::Relaxed);
-            if !(is_first || (by_pieces && rows >= ONE_PARTITION)) {
+            if !(is_first || (by_pieces && part.rows >= ONE_PARTITION)) {
                 continue;
             }
-            let positions = match member {
-                Some(member) => {
-                    member.counts.runs.fetch_add(u64::from(is_first), Ordering::Relaxed);
-                    member.positions(&self.plan.positions, self.plan.read.codec.width())?
-                }
-                None => self.plan.positions.clone(),
-            };
-            let room = if member.is_some() { BATCH_ROWS.min(rows as usize) } else { BATCH_ROWS };
+            if let Some(member) = member {
+                member.counts.runs.fetch_add(u64::from(is_first), Ordering::Relaxed);
+            }
+            let room = if member.is_some() { BATCH_ROWS.min(part.rows as usize) } else { BATCH_ROWS };
             let source = match by_pieces {
-                true => Source::Pieces { pieces: share.pieces.clone(), piece: None },
-                false => {
-                    Source::Rows { cursor: None, decoder: RowDecoder::new(&read.codec, &positions, room) }
-                }
+                true => Source::Pieces(Taker::new(&share.pieces, &self.memory)),
+                false => Source::Rows {
+                    cursor: None,
+                    decoder: RowDecoder::new(&part.read.codec, &part.positions, room),
+                },
             };
-            return Ok(Some((Part { member: share.member, read: read.clone(), positions, rows }, source)));
+            return Ok(Some((part, source)));
         }
         Ok(None)
     }
@@ -188,31 +209,6 @@ fn shares(plan: &ScanPlan, env: &QueryEnv) -> Result<Vec<Share>> {
     };
     let share = |member| Share { member, is_begun: AtomicBool::new(false), pieces: Arc::default() };
     Ok(members.into_iter().map(share).collect())
-}
-
-async fn next_of_pieces(
-    part: &Part,
-    env: &QueryEnv,
-    pieces: &Pieces,
-    piece: &mut Option<PieceReader>,
-    memory: &Arc<dyn MemoryPool>,
-) -> Result<Option<(Vec<ArrayRef>, usize)>> {
-    loop {
-        if let Some(reader) = piece {
-            if let Some(batch) = reader.next(&part.read.codec, env)? {
-                let counted = env.info.tracking.counts.then(|| part.read.access.through());
-                part.read.codec.count_rows(counted, batch.1);
-                return Ok(Some(batch));
-            }
-            *piece = None;
-        }
-        let cut = pieces.cut.get_or_try_init(|| cut(part, env, &**memory)).await?;
-        let at = pieces.next.fetch_add(1, Ordering::Relaxed);
-        *piece = open_piece(part, env, cut, at, memory).await;
-        if piece.is_none() {
-            return Ok(None);
-        }
-    }
 }
 
 async fn next_rows(
@@ -241,44 +237,4 @@ async fn next_rows(
     }
     let rows = decoder.rows();
     Ok((rows > 0).then(|| (decoder.finish(), rows)))
-}
-
-/// The pieces of the table, those of an earlier scan if its rows are the same.
-async fn cut(part: &Part, env: &QueryEnv, memory: &dyn MemoryPool) -> Result<Cut> {
-    let codec = &part.read.codec;
-    codec.count_scan(&env.info, part.read.access.through());
-    let params = env.params();
-    let Some(span) = row_span(&part.read, &env.eval(&params))? else { return Ok(Cut::Read(vec![])) };
-    let most = (part.rows / PIECE_ROWS).clamp(1.0, MOST_PIECES) as usize + 1;
-    let pieces = || env.view.pieces(&span, most).map_err(txn_error);
-    // Columns of the system have no place of their own that stays when the table gets another column.
-    let whole = span == codec.span() && part.positions.iter().all(|at| *at < codec.width());
-    let stamp = if whole { env.view.stamp(&span).await } else { None };
-    match (stamp, memory.downcast_ref::<QueryMemory>()) {
-        (Some(stamp), Some(memory)) => {
-            let contents = (stamp, codec.shown_version());
-            let (table, freed) = memory.columns.table(&span, contents, &part.positions, pieces)?;
-            memory.give_up(freed);
-            Ok(Cut::Kept(table))
-        }
-        _ => Ok(Cut::Read(pieces()?)),
-    }
-}
-
-/// Piece `at`; `None`: there are no more.
-async fn open_piece(
-    part: &Part,
-    env: &QueryEnv,
-    cut: &Cut,
-    at: usize,
-    memory: &Arc<dyn MemoryPool>,
-) -> Option<PieceReader> {
-    let (codec, positions) = (&part.read.codec, &part.positions);
-    Some(match cut {
-        Cut::Read(pieces) => PieceReader::of_span(codec, env, pieces.get(at)?, positions).await,
-        Cut::Kept(table) => {
-            let piece = table.pieces.get(at)?;
-            PieceReader::of_table(codec, env, (table, at, piece), positions, memory).await
-        }
-    })
 }

@@ -1,4 +1,4 @@
-//! One piece of a large table, batch by batch: columns that are in memory, beside those that have to be read.
+//! One piece of rows, batch by batch: columns that are in memory, beside those that have to be read.
 //!
 //! What is read is kept as far as there is memory for it (`columns`), a batch at a time, so that a piece that
 //! is not kept costs no more than the batch in hand. Batches end at the same rows in each scan: after
@@ -7,7 +7,7 @@
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
-use crate::resources::columns::{NewColumn, Piece, Table};
+use crate::resources::columns::{Kept, Slot, Table};
 use crate::resources::memory::QueryMemory;
 use crate::table::TableCodec;
 use crate::{Result, SqlError, txn_error};
@@ -54,25 +54,27 @@ impl PieceReader {
     pub(super) async fn of_table(
         codec: &TableCodec,
         env: &QueryEnv,
-        (table, at, piece): (&Arc<Table>, usize, &Piece),
+        (table, at): (&Arc<Table>, usize),
         positions: &[usize],
         memory: &Arc<dyn MemoryPool>,
     ) -> PieceReader {
-        let (rows, known) = {
-            let columns = piece.columns.lock();
-            let known: Vec<_> = positions.iter().map(|at| columns.arrays.get(at).cloned()).collect();
-            (columns.rows, known)
-        };
+        let known: Vec<_> =
+            positions.iter().map(|own| table.batches(Slot::Column(*own), at as u64)).collect();
         let missing = positions.iter().zip(&known).filter(|(_, known)| known.is_none());
         let missing: Vec<usize> = missing.map(|(position, _)| *position).collect();
-        let (source, keeper) = match rows {
-            Some(rows) if missing.is_empty() => (Source::Memory(rows), None),
+        let (source, keeper) = match table.get(Slot::Rows, at as u64) {
+            Some(Kept::Rows(rows)) if missing.is_empty() => (Source::Memory(rows), None),
             _ => {
-                let rows = Rows::open(codec, env, &piece.span, &missing).await;
+                let rows = Rows::open(codec, env, &table.spans[at], &missing).await;
                 (Source::Rows(Box::new(rows)), Some(Keeper::new(table, at, &missing, memory)))
             }
         };
         PieceReader { known, batches: 0, rows: 0, source, keeper }
+    }
+
+    /// The rows that have gone out.
+    pub(super) fn rows(&self) -> usize {
+        self.rows
     }
 
     /// Whether no row has to be read.
@@ -157,11 +159,20 @@ struct Keeper {
     memory: Arc<dyn MemoryPool>,
 }
 
+/// A column that is being read, and the bytes that it takes.
+struct NewColumn {
+    slot: Slot,
+    /// See `Table::wanted_before`.
+    before: u64,
+    arrays: Vec<ArrayRef>,
+    bytes: usize,
+}
+
 impl Keeper {
     fn new(table: &Arc<Table>, piece: usize, positions: &[usize], memory: &Arc<dyn MemoryPool>) -> Keeper {
         let column = |position: &usize| {
-            let before = table.wanted_before(*position);
-            NewColumn { position: *position, before, arrays: vec![], bytes: 0 }
+            let slot = Slot::Column(*position);
+            NewColumn { slot, before: table.wanted_before(slot), arrays: vec![], bytes: 0 }
         };
         let new = positions.iter().map(column).collect();
         Keeper { table: table.clone(), piece, new, memory: memory.clone() }
@@ -182,8 +193,11 @@ impl Keeper {
     }
 
     fn finish(mut self, rows: usize) {
-        let spare = self.table.keep(self.piece, rows, std::mem::take(&mut self.new));
-        self.give_up(spare);
+        let piece = self.piece as u64;
+        self.table.keep(Slot::Rows, piece, Kept::Rows(rows), 0);
+        for NewColumn { slot, arrays, bytes, .. } in std::mem::take(&mut self.new) {
+            self.give_up(self.table.keep(slot, piece, Kept::Batches(arrays.into()), bytes));
+        }
     }
 
     fn give_up(&self, bytes: usize) {

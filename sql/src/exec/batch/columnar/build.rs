@@ -1,0 +1,97 @@
+//! Rows to a segment.
+
+use super::due::Stretch;
+use super::stored;
+use crate::Result;
+use crate::exec::batch::decode::RowDecoder;
+use crate::exec::batch::leaf::BATCH_ROWS;
+use crate::node::SqlNode;
+use crate::table::{CopyForm, TableCodec};
+use datafusion::arrow::array::{Array, ArrayRef, BinaryViewArray};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use storage::engine::lsm::Draft;
+use storage::segment::NewColumn;
+use txn::KvBlock;
+
+/// Bytes of rows that end a block, and a segment: a segment is in memory as a whole.
+const BLOCK_BYTES: usize = 4 << 20;
+const SEGMENT_BYTES: usize = 32 << 20;
+/// A column with longer values on average, and more than `BLOCK_BYTES` of them, stays with the rows.
+const WIDE_BYTES: usize = 4096;
+
+/// The rows of a segment, in batches.
+struct Gathered {
+    keys: Vec<ArrayRef>,
+    /// By live column.
+    columns: Vec<Vec<ArrayRef>>,
+    rows: usize,
+    last_key: Vec<u8>,
+}
+
+/// Makes the first segment of a stretch, and leaves the rest of it. `false`: no more can be made.
+pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Stretch) -> Result<bool> {
+    let Some(copies) = node.db.copies().filter(|_| stretch.span.lo < stretch.span.hi) else {
+        return Ok(false);
+    };
+    let (form, old) = (codec.copy_form(), std::mem::take(&mut stretch.old));
+    // What has grown a little stays in one piece.
+    let had: usize = old.iter().map(|segment| segment.contents.rows).sum();
+    let is_one =
+        old.last().is_some_and(|last| last.span.hi == stretch.span.hi) && had <= form.segment_rows / 4 * 5;
+    let most = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
+    let mut draft = copies.draft(&stretch.span)?;
+    let gathered = gather(&mut draft, codec, most)?;
+    if gathered.rows == 0 {
+        copies.discard(&old)?;
+        return Ok(false);
+    }
+    // Rows that are added at the table's end change no segment.
+    let is_last = stretch.span.hi == codec.span().hi;
+    let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { stretch.span.hi.clone() };
+    stretch.span.lo = draft.peek()?.map_or_else(|| stretch.span.hi.clone(), <[u8]>::to_vec);
+    let is_taken = copies.publish(draft, &hi, form.shape, &gathered.into_columns(codec))?;
+    node.columnar.segments_built.fetch_add(u64::from(is_taken), Ordering::Relaxed);
+    Ok(is_taken)
+}
+
+fn gather(draft: &mut Draft, codec: &TableCodec, most: usize) -> Result<Gathered> {
+    let live = codec.live_columns();
+    let mut all = Gathered { keys: vec![], columns: vec![vec![]; live.len()], rows: 0, last_key: vec![] };
+    let (mut block, mut bytes) = (KvBlock::new(), 0);
+    while all.rows < most && bytes < SEGMENT_BYTES {
+        block.clear();
+        let room = BATCH_ROWS.min(most - all.rows);
+        while block.len() < room
+            && block.bytes() < BLOCK_BYTES
+            && draft.next(|key, row| block.push(key, row))?
+        {}
+        let Some(last) = block.len().checked_sub(1) else { break };
+        let mut decoder = RowDecoder::new(codec, live, block.len());
+        decoder.push(codec, &block, 0..block.len())?;
+        all.columns.iter_mut().zip(decoder.finish()).for_each(|(column, batch)| column.push(batch));
+        all.keys.push(Arc::new(BinaryViewArray::from_iter_values(
+            block.iter().map(|(key, _)| codec.key_suffix(key)),
+        )));
+        block.key(last).clone_into(&mut all.last_key);
+        all.rows += block.len();
+        bytes += block.bytes();
+    }
+    Ok(all)
+}
+
+impl Gathered {
+    fn into_columns(self, codec: &TableCodec) -> Vec<NewColumn> {
+        let mut columns =
+            vec![NewColumn { id: CopyForm::KEYS, form: 0, ascending: true, batches: self.keys }];
+        for (at, batches) in codec.live_columns().iter().zip(self.columns) {
+            let bytes: usize = batches.iter().map(|batch| batch.get_buffer_memory_size()).sum();
+            let is_wide = bytes > BLOCK_BYTES.max(self.rows * WIDE_BYTES);
+            if let Some(id) = codec.copy_form().column(*at).filter(|_| !is_wide) {
+                let (form, batches) = stored::to_file(codec.column_type(*at).oid, batches);
+                columns.push(NewColumn { id, form, ascending: false, batches });
+            }
+        }
+        columns
+    }
+}

@@ -1,0 +1,113 @@
+//! Which stretches of a table want new segments.
+
+use crate::table::{Columnar, CopyForm, TableCodec};
+use crate::{Result, txn_error};
+use std::sync::Arc;
+use storage::engine::Span;
+use storage::engine::lsm::{Copies, Segment};
+use txn::TxnDb;
+
+/// A segment is made again when this part of its rows has changed.
+const CHANGED_PART: usize = 32;
+/// Making a segment costs as much as reading its rows so many times. It is made again once readers have paid that much
+/// for its changes: at most twice the least that could have been paid.
+const BUILD_COST: u64 = 4;
+/// Rows outside of segments that are not worth one.
+const FEW_ROWS: usize = 1024;
+/// Bytes of rows that are worth several threads.
+const MANY_BYTES: u64 = 32 << 20;
+
+/// How much is put right.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Care {
+    /// What readers feel.
+    Enough,
+    All,
+}
+
+/// Rows that become segments together.
+pub(super) struct Stretch {
+    pub(super) span: Span,
+    /// The segments that it has now.
+    pub(super) old: Vec<Arc<Segment>>,
+}
+
+/// Whether a segment has so many changes that it is due.
+pub(in crate::exec::batch) fn is_worn(segment: &Segment) -> bool {
+    let rows = segment.contents.rows;
+    segment.marks() > rows / CHANGED_PART || segment.pay(0) > BUILD_COST * rows as u64
+}
+
+/// Rows between segments from which on they are due.
+pub(in crate::exec::batch) fn least_rows(form: &CopyForm) -> usize {
+    FEW_ROWS.min(form.segment_rows / 2)
+}
+
+/// Ascending. The segments of a table that wants none are given up.
+pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Vec<Stretch>> {
+    let Some(copies) = db.copies() else { return Ok(vec![]) };
+    let (form, whole) = (codec.copy_form(), codec.span());
+    let segments = copies.segments(&whole);
+    if form.mode == Columnar::Off {
+        if !segments.is_empty() {
+            copies.discard(&segments)?;
+        }
+        return Ok(vec![]);
+    }
+    let least = if care == Care::All || segments.is_empty() { 1 } else { least_rows(form) };
+    let (mut due, mut from) = (vec![], whole.lo.clone());
+    // A small segment goes into the stretch behind it.
+    let mut small: Option<Stretch> = None;
+    for segment in segments.iter().map(Some).chain([None]) {
+        let gap = Span { lo: from.clone(), hi: segment.map_or(&whole.hi, |next| &next.span.lo).clone() };
+        if gap.lo < gap.hi {
+            let before = small.take();
+            if has_rows(copies, &gap, least)? {
+                due.push(joined(before, Stretch { span: gap, old: vec![] }));
+            }
+        }
+        let Some(segment) = segment else { break };
+        let (before, own) =
+            (small.take(), Stretch { span: segment.span.clone(), old: vec![segment.clone()] });
+        if segment.shape != form.shape || is_worn(segment) || care == Care::All && segment.changed().is_some()
+        {
+            due.push(joined(before, own));
+        } else if segment.contents.rows < form.segment_rows / 2 {
+            small = Some(own);
+        }
+        from.clone_from(&segment.span.hi);
+    }
+    Ok(due)
+}
+
+fn joined(before: Option<Stretch>, own: Stretch) -> Stretch {
+    let Some(before) = before else { return own };
+    Stretch { span: Span { lo: before.span.lo, hi: own.span.hi }, old: [before.old, own.old].concat() }
+}
+
+fn has_rows(copies: Copies<'_>, span: &Span, least: usize) -> Result<bool> {
+    let mut draft = copies.draft(span)?;
+    for _ in 0..least {
+        if !draft.next(|_, _| ())? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Deals stretches out to threads; long ones are cut for it.
+pub(super) fn shares(db: &Arc<TxnDb>, stretches: Vec<Stretch>, threads: usize) -> Result<Vec<Vec<Stretch>>> {
+    let view = db.view(db.snapshot_ts());
+    let mut all = vec![];
+    for stretch in stretches {
+        if !stretch.old.is_empty() || view.approx_bytes(&stretch.span).map_err(txn_error)? < MANY_BYTES {
+            all.push(stretch);
+            continue;
+        }
+        let pieces = view.pieces(&stretch.span, threads).map_err(txn_error)?;
+        all.extend(pieces.into_iter().map(|span| Stretch { span, old: vec![] }));
+    }
+    let mut shares: Vec<Vec<Stretch>> = (0..threads.min(all.len())).map(|_| vec![]).collect();
+    all.into_iter().enumerate().for_each(|(at, stretch)| shares[at % threads].push(stretch));
+    Ok(shares)
+}

@@ -1,0 +1,54 @@
+//! How a column's values lie in a segment. Form 0: as the executor has them. Form 1 + s: numerics that are all short
+//! and of scale s, as their units; those take a fraction of the bytes.
+
+use crate::exec::batch::decimal::{units, view};
+use crate::resources::error::from_df;
+use crate::types::numeric::units::Units;
+use crate::{Oid, Result, SqlError};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray, Int64Array};
+use datafusion::arrow::datatypes::Int64Type;
+use std::sync::Arc;
+
+/// The form of values that are stored as they are.
+pub(in crate::exec::batch) const PLAIN: u8 = 0;
+
+/// The form and the batches to write.
+pub(super) fn to_file(ty: Oid, batches: Vec<ArrayRef>) -> (u8, Vec<ArrayRef>) {
+    let short = (ty == Oid::NUMERIC).then(|| as_units(&batches)).flatten();
+    short.unwrap_or((PLAIN, batches))
+}
+
+fn as_units(batches: &[ArrayRef]) -> Option<(u8, Vec<ArrayRef>)> {
+    let (mut scale, mut all) = (None, Vec::<ArrayRef>::new());
+    for batch in batches {
+        let batch = batch.as_binary_view_opt()?;
+        let mut counts = vec![0; batch.len()];
+        for row in (0..batch.len()).filter(|row| batch.is_valid(*row)) {
+            counts[row] =
+                units(batch.views()[row]).filter(|own| own.scale == *scale.get_or_insert(own.scale))?.count;
+        }
+        all.push(Arc::new(Int64Array::new(counts.into(), batch.nulls().cloned())));
+    }
+    Some((scale?.checked_add(1)?, all))
+}
+
+/// A batch that has been read, as the executor wants it.
+pub(in crate::exec::batch) fn from_file(ty: Oid, form: u8, batch: ArrayRef) -> Result<ArrayRef> {
+    let (mut views, buffers) = match (form.checked_sub(1), batch.as_binary_view_opt()) {
+        (Some(scale), _) => {
+            let counts = batch.as_primitive_opt::<Int64Type>();
+            let counts = counts.ok_or_else(|| SqlError::internal("units of another Arrow type"))?;
+            (counts.values().iter().map(|count| view(Units { count: *count, scale })).collect(), vec![])
+        }
+        (None, Some(plain)) if ty == Oid::NUMERIC && plain.null_count() > 0 => {
+            (plain.views().to_vec(), plain.data_buffers().to_vec())
+        }
+        (None, _) => return Ok(batch),
+    };
+    // The place of a null must not look like a number (`decimal::units`).
+    if let Some(nulls) = batch.nulls() {
+        (!nulls.inner()).set_indices().for_each(|row| views[row] = 0);
+    }
+    let array = BinaryViewArray::try_new(Vec::<u128>::into(views), buffers, batch.nulls().cloned());
+    Ok(Arc::new(array.map_err(|e| from_df(e.into()))?))
+}

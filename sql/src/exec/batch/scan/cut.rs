@@ -1,0 +1,152 @@
+//! Cuts what is read of a table into pieces: the segments of its columnar copy, and spans of rows between them.
+
+use super::input::Part;
+use crate::exec::access::read::row_span;
+use crate::exec::batch::columnar;
+use crate::exec::batch::env::QueryEnv;
+use crate::resources::columns::{Contents, Slot, Table};
+use crate::resources::memory::QueryMemory;
+use crate::table::{Columnar, TableCodec};
+use crate::{Result, txn_error};
+use std::sync::Arc;
+use storage::engine::Span;
+use storage::engine::lsm::Segment;
+use txn::ReadView;
+
+/// Rows that a piece should have, and the most pieces of a span.
+const PIECE_ROWS: f64 = 65_536.0;
+const MOST_PIECES: f64 = 4096.0;
+/// Bytes in the store that make a piece, where rows are not counted.
+const PIECE_BYTES: f64 = 4e6;
+
+pub(super) struct Cut {
+    /// Pinned: pieces are opened one after the other.
+    pub(super) view: ReadView,
+    /// What is read; segments may reach beyond it.
+    pub(super) span: Span,
+    pub(super) pieces: Vec<Piece>,
+    /// Where columns stay for later scans.
+    pub(super) kept: Option<Arc<Table>>,
+    /// Rows between the segments of a copy are read.
+    pub(super) has_copy: bool,
+}
+
+pub(super) enum Piece {
+    Rows(Span),
+    /// Rows under a stamp, by their place among the kept table's spans.
+    Stamped(usize),
+    Segment(Arc<Segment>),
+}
+
+/// Whether a session lets its scans read copies.
+pub(super) fn is_allowed(env: &QueryEnv) -> bool {
+    env.info.settings.get("phantom.columnar").is_none_or(|value| value == "on")
+}
+
+/// All segments of a table on this node.
+pub(super) fn copy_of(codec: &TableCodec, env: &QueryEnv) -> Vec<Arc<Segment>> {
+    env.session.node.db.copies().map_or(vec![], |copies| copies.segments(&codec.span()))
+}
+
+/// Whether a segment has the columns at `positions`.
+pub(super) fn serves(segment: &Segment, codec: &TableCodec, positions: &[usize]) -> bool {
+    let form = codec.copy_form();
+    let has = |at: &usize| form.column(*at).is_some_and(|id| segment.contents.chunk(id).is_some());
+    form.mode != Columnar::Off && positions.iter().all(has)
+}
+
+pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Result<Cut> {
+    let codec = &part.read.codec;
+    codec.count_scan(&env.info, part.read.access.through());
+    let params = env.params();
+    let span = row_span(&part.read, &env.eval(&params))?.filter(|span| span.lo < span.hi);
+    let view = env.view.clone().pinned();
+    let mut cut = Cut { view, span: codec.span(), pieces: vec![], kept: None, has_copy: false };
+    let Some(span) = span else { return Ok(cut) };
+    cut.span = span;
+    // Columns of the system are in no segment, and have no place that stays when the table gets another column.
+    if !is_allowed(env) || part.positions.iter().any(|at| *at >= codec.width()) {
+        cut.pieces = cut.by_rows(part)?.into_iter().map(Piece::Rows).collect();
+        return Ok(cut);
+    }
+    let copy = copy_of(codec, env);
+    if wants_work(part, &copy, env) {
+        columnar::wish(&env.session.node, codec);
+    }
+    match copy.is_empty() {
+        true => cut.without_copy(part, memory).await?,
+        false => cut.with_copy(part, &copy, memory).await?,
+    }
+    Ok(cut)
+}
+
+/// One scan does not make a copy worth its space.
+fn wants_work(part: &Part, copy: &[Arc<Segment>], env: &QueryEnv) -> bool {
+    let (codec, form) = (&part.read.codec, part.read.codec.copy_form());
+    match copy {
+        [] => form.is_wanted(part.rows) && env.session.node.columnar.is_scanned_again(codec),
+        _ => form.mode == Columnar::Off || copy.iter().any(|segment| segment.shape != form.shape),
+    }
+}
+
+impl Cut {
+    fn by_rows(&self, part: &Part) -> Result<Vec<Span>> {
+        self.spans(&self.span, part.rows / PIECE_ROWS)
+    }
+
+    fn spans(&self, span: &Span, pieces: f64) -> Result<Vec<Span>> {
+        self.view.pieces(span, pieces.clamp(1.0, MOST_PIECES) as usize + 1).map_err(txn_error)
+    }
+
+    /// The pieces of an earlier scan, if the table's rows are the same.
+    async fn without_copy(&mut self, part: &Part, memory: &QueryMemory) -> Result<()> {
+        let codec = &part.read.codec;
+        let stamp = if self.span == codec.span() { self.view.stamp(&self.span).await } else { None };
+        let Some(stamp) = stamp else {
+            self.pieces = self.by_rows(part)?.into_iter().map(Piece::Rows).collect();
+            return Ok(());
+        };
+        let (contents, slots) = (Contents::Rows(stamp, codec.shown_version()), slots(part));
+        let (table, freed) = memory.columns.table(codec.prefix(), contents, slots, || self.by_rows(part))?;
+        memory.give_up(freed);
+        self.pieces = (0..table.spans.len()).map(Piece::Stamped).collect();
+        self.kept = Some(table);
+        Ok(())
+    }
+
+    async fn with_copy(&mut self, part: &Part, copy: &[Arc<Segment>], memory: &QueryMemory) -> Result<()> {
+        let codec = &part.read.codec;
+        let (slots, none) = (slots(part).chain([Slot::Keys, Slot::Patch]), || -> Result<_> { Ok(vec![]) });
+        let (table, freed) = memory.columns.table(codec.prefix(), Contents::Segments, slots, none)?;
+        memory.give_up(freed + table.forget_but(copy.iter().map(|segment| segment.id).collect()));
+        (self.kept, self.has_copy) = (Some(table), true);
+        let (mut from, segments) = (self.span.lo.clone(), self.view.segments(&self.span).await);
+        for segment in segments.into_iter().filter(|segment| serves(segment, codec, &part.positions)) {
+            self.add_rows(&from, &segment.span.lo)?;
+            from.clone_from(&segment.span.hi);
+            self.pieces.push(Piece::Segment(segment));
+        }
+        self.add_rows(&from, &self.span.hi.clone())
+    }
+
+    fn add_rows(&mut self, lo: &[u8], hi: &[u8]) -> Result<()> {
+        if lo >= hi {
+            return Ok(());
+        }
+        let span = Span { lo: lo.to_vec(), hi: hi.to_vec() };
+        let pieces = self.view.approx_bytes(&span).map_err(txn_error)? as f64 / PIECE_BYTES;
+        let spans = if pieces < 1.0 { vec![span] } else { self.spans(&span, pieces)? };
+        self.pieces.extend(spans.into_iter().map(Piece::Rows));
+        Ok(())
+    }
+
+    /// What is read of a segment's span.
+    pub(super) fn part_of(&self, segment: &Segment) -> Span {
+        let (own, all) = (&segment.span, &self.span);
+        Span { lo: (&own.lo).max(&all.lo).clone(), hi: (&own.hi).min(&all.hi).clone() }
+    }
+}
+
+fn slots(part: &Part) -> impl Iterator<Item = Slot> {
+    part.positions.iter().map(|at| Slot::Column(*at))
+}

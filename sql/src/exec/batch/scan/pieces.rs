@@ -1,0 +1,87 @@
+//! A table that is read in pieces: each partition, if there are several, takes the next one until none is left.
+
+use super::cut::{self, Cut, Piece};
+use super::input::{Origin, Part, Sifted};
+use super::piece::PieceReader;
+use super::segment::SegmentRead;
+use super::sieve::Sieve;
+use crate::exec::batch::columnar;
+use crate::exec::batch::env::QueryEnv;
+use crate::resources::memory::QueryMemory;
+use crate::{Result, SqlError};
+use datafusion::execution::memory_pool::MemoryPool;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use tokio::sync::OnceCell;
+
+/// The pieces of a table, and which one is next.
+#[derive(Default)]
+pub(super) struct Pieces {
+    cut: OnceCell<Cut>,
+    next: AtomicUsize,
+}
+
+impl std::fmt::Debug for Pieces {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Pieces")
+    }
+}
+
+/// One partition's way through them.
+pub(super) struct Taker {
+    pieces: Arc<Pieces>,
+    pool: Arc<dyn MemoryPool>,
+    /// The piece of rows in hand.
+    reader: Option<PieceReader>,
+}
+
+impl Taker {
+    pub(super) fn new(pieces: &Arc<Pieces>, pool: &Arc<dyn MemoryPool>) -> Taker {
+        Taker { pieces: pieces.clone(), pool: pool.clone(), reader: None }
+    }
+
+    pub(super) async fn next(
+        &mut self,
+        part: &Part,
+        env: &QueryEnv,
+        sieve: &Sieve,
+    ) -> Result<Option<Sifted>> {
+        let sifted = self.sift(part, env, sieve).await?;
+        let counted = env.info.tracking.counts.then(|| part.read.access.through());
+        Ok(sifted.inspect(|sifted| part.read.codec.count_rows(counted, sifted.rows)))
+    }
+
+    async fn sift(&mut self, part: &Part, env: &QueryEnv, sieve: &Sieve) -> Result<Option<Sifted>> {
+        let memory = self.pool.downcast_ref::<QueryMemory>();
+        let memory = memory.ok_or_else(|| SqlError::internal("a scan outside of the memory of queries"))?;
+        let (codec, cut) =
+            (&part.read.codec, self.pieces.cut.get_or_try_init(|| cut::cut(part, env, memory)).await?);
+        loop {
+            if let Some(reader) = &mut self.reader {
+                if let Some((columns, rows)) = reader.next(codec, env)? {
+                    let origin = if reader.is_kept() { Origin::KeptRows } else { Origin::Rows };
+                    return Sifted::of(sieve, &columns, rows, origin).map(Some);
+                }
+                if cut.has_copy && reader.rows() >= columnar::least_rows(codec.copy_form()) {
+                    columnar::wish(&env.session.node, codec);
+                }
+                self.reader = None;
+            }
+            let piece = cut.pieces.get(self.pieces.next.fetch_add(1, Ordering::Relaxed));
+            self.reader = Some(match (piece, &cut.kept) {
+                (None, _) => return Ok(None),
+                (Some(Piece::Rows(span)), _) => PieceReader::of_span(codec, env, span, &part.positions).await,
+                (Some(Piece::Stamped(at)), Some(table)) => {
+                    PieceReader::of_table(codec, env, (table, *at), &part.positions, &self.pool).await
+                }
+                (Some(Piece::Stamped(_)), None) => return Err(SqlError::internal("a piece of no table")),
+                (Some(Piece::Segment(segment)), _) => {
+                    if let Some(sifted) = SegmentRead::new(part, env, cut, memory, segment).run(sieve)? {
+                        return Ok(Some(sifted));
+                    }
+                    PieceReader::of_span(codec, env, &cut.part_of(segment), &part.positions).await
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! One segment of a columnar copy, with the rows that have changed laid over it.
+//!
+//! Nothing of a segment goes out before all of it has passed the sieve: when its file turns out to be damaged, its span
+//! can still be read from the rows.
+
+use super::cut::Cut;
+use super::input::{Origin, Part, Sifted};
+use super::sieve::Sieve;
+use crate::exec::batch::columnar::{self, stored};
+use crate::exec::batch::decode::RowDecoder;
+use crate::exec::batch::env::QueryEnv;
+use crate::exec::batch::leaf::BATCH_ROWS;
+use crate::resources::columns::{Kept, Patch, Slot};
+use crate::resources::memory::QueryMemory;
+use crate::table::CopyForm;
+use crate::{Oid, Result, SqlError, txn_error};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder};
+use datafusion::arrow::buffer::BooleanBuffer;
+use rustc_hash::FxHashMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use storage::engine::lsm::Segment;
+
+/// What changes cost a reader, in rows of a scan (`Segment::pay`): leaving stale rows out, and fetching a changed one.
+const MASK_TOLL: u64 = 128;
+const FETCH_TOLL: u64 = 6;
+/// Memory of a changed row beside its bytes.
+const PATCH_ROW_BYTES: usize = 32;
+
+pub(super) struct SegmentRead<'r> {
+    part: &'r Part,
+    env: &'r QueryEnv,
+    cut: &'r Cut,
+    memory: &'r QueryMemory,
+    segment: &'r Arc<Segment>,
+    held: FxHashMap<Slot, Arc<[ArrayRef]>>,
+    /// The file has been opened.
+    is_read: bool,
+    damage: Option<storage::Error>,
+}
+
+impl<'r> SegmentRead<'r> {
+    pub(super) fn new(
+        part: &'r Part,
+        env: &'r QueryEnv,
+        cut: &'r Cut,
+        memory: &'r QueryMemory,
+        segment: &'r Arc<Segment>,
+    ) -> SegmentRead<'r> {
+        SegmentRead {
+            part,
+            env,
+            cut,
+            memory,
+            segment,
+            held: FxHashMap::default(),
+            is_read: false,
+            damage: None,
+        }
+    }
+
+    /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been given up.
+    pub(super) fn run(mut self, sieve: &Sieve) -> Result<Option<Sifted>> {
+        let sifted = self.sift(sieve);
+        let Some(error) = self.damage else { return sifted.map(Some) };
+        let (node, codec) = (&self.env.session.node, &self.part.read.codec);
+        tracing::warn!(%error, table = codec.table.name, "a segment of a columnar copy is made again from the rows");
+        node.columnar.segments_damaged.fetch_add(1, Ordering::Relaxed);
+        if let Some(Err(error)) =
+            node.db.copies().map(|copies| copies.discard(std::slice::from_ref(self.segment)))
+        {
+            tracing::warn!(%error, "the damaged segment stays in the directory until the next write");
+        }
+        columnar::wish(node, codec);
+        Ok(None)
+    }
+
+    fn sift(&mut self, sieve: &Sieve) -> Result<Sifted> {
+        self.cut.view.check().map_err(txn_error)?;
+        let (part, contents, patch) = (self.part, &self.segment.contents, self.patch()?);
+        let chunk = |at: usize| contents.chunk(part.read.codec.copy_form().column(part.positions[at])?);
+        let (mut sifted, work) = (Sifted::none(Origin::Skipped), &self.env.session.node.columnar);
+        if sieve.excludes(contents.rows, &chunk) {
+            work.segments_skipped.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.sift_file(sieve, patch.as_ref().map_or(&[][..], |patch| &patch.stale), &mut sifted)?;
+            sifted.origin = if self.is_read { Origin::Segment } else { Origin::KeptSegment };
+            work.segments_read.fetch_add(1, Ordering::Relaxed);
+        }
+        if let Some(patch) = patch {
+            self.sift_changed(sieve, &patch, &mut sifted)?;
+        }
+        Ok(sifted)
+    }
+
+    fn sift_file(&mut self, sieve: &Sieve, stale: &[usize], sifted: &mut Sifted) -> Result<()> {
+        let (wanted, positions) = (self.wanted()?, &self.part.positions);
+        for at in wanted.start / BATCH_ROWS..wanted.end.div_ceil(BATCH_ROWS) {
+            self.env.cancel.check()?;
+            let rows = at * BATCH_ROWS..self.segment.contents.rows.min((at + 1) * BATCH_ROWS);
+            let chosen = chosen(&rows, &wanted, stale);
+            sifted.rows += chosen.count_set_bits();
+            let mut fetch = |column: usize| {
+                let batch = self.batches(Slot::Column(positions[column]))?.get(at).cloned();
+                batch
+                    .filter(|batch| batch.len() == rows.len())
+                    .ok_or_else(|| SqlError::internal("a segment of other rows"))
+            };
+            sifted.batches.extend(sieve.sift(chosen, &mut fetch)?);
+        }
+        Ok(())
+    }
+
+    fn sift_changed(&self, sieve: &Sieve, patch: &Patch, sifted: &mut Sifted) -> Result<()> {
+        let (codec, block) = (&self.part.read.codec, &patch.rows);
+        let below = |bound: &[u8]| partition_point(block.len(), |row| block.key(row) < bound);
+        let (from, to) = (below(&self.cut.span.lo), below(&self.cut.span.hi));
+        for start in (from..to).step_by(BATCH_ROWS) {
+            let rows = start..to.min(start + BATCH_ROWS);
+            let mut decoder = RowDecoder::new(codec, &self.part.positions, rows.len());
+            decoder.push(codec, block, rows.clone())?;
+            sifted.rows += rows.len();
+            sifted.batches.extend(sieve.sift_all(&decoder.finish(), rows.len())?);
+        }
+        Ok(())
+    }
+
+    /// The places of the rows that lie in the span of the scan.
+    fn wanted(&mut self) -> Result<Range<usize>> {
+        let (own, all) = (&self.segment.span, &self.cut.span);
+        let from = if all.lo > own.lo { self.place(&all.lo)?.0 } else { 0 };
+        let to = if all.hi < own.hi { self.place(&all.hi)?.0 } else { self.segment.contents.rows };
+        Ok(from..to)
+    }
+
+    /// How many rows lie before a key of the table, and whether the next one has it.
+    fn place(&mut self, key: &[u8]) -> Result<(usize, bool)> {
+        let (key, rows) = (self.part.read.codec.key_suffix(key), self.segment.contents.rows);
+        let batches = self.batches(Slot::Keys)?;
+        let key_at = |row: usize| batches[row / BATCH_ROWS].as_binary_view().value(row % BATCH_ROWS);
+        let before = partition_point(rows, |row| key_at(row) < key);
+        Ok((before, before < rows && key_at(before) == key))
+    }
+
+    /// `None`: nothing has changed.
+    fn patch(&mut self) -> Result<Option<Arc<Patch>>> {
+        let Some(changed) = self.segment.changed() else { return Ok(None) };
+        let holds = |patch: &Patch| {
+            patch.lasts.is_some_and(|(since, of)| of == changed && since <= self.cut.view.ts())
+        };
+        let patch = match self.cut.kept.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id)) {
+            Some(Kept::Patch(patch)) if holds(&patch) => patch,
+            _ => self.new_patch()?,
+        };
+        self.segment.pay(MASK_TOLL + patch.rows.len() as u64 / 2);
+        if columnar::is_worn(self.segment) {
+            columnar::wish(&self.env.session.node, &self.part.read.codec);
+        }
+        Ok(Some(patch))
+    }
+
+    fn new_patch(&mut self) -> Result<Arc<Patch>> {
+        let delta = self.cut.view.delta(self.segment).map_err(txn_error)?;
+        self.segment.pay(FETCH_TOLL * delta.rows.len() as u64);
+        let mut patch = Patch { lasts: delta.lasts, ..Patch::default() };
+        for (key, row) in &delta.rows {
+            if let (place, true) = self.place(key)? {
+                patch.stale.push(place);
+            }
+            if let Some(row) = row {
+                patch.rows.push(key, row);
+            }
+        }
+        let (bytes, patch) = (patch.rows.bytes() + delta.rows.len() * PATCH_ROW_BYTES, Arc::new(patch));
+        if patch.lasts.is_some() {
+            self.keep(Slot::Patch, Kept::Patch(patch.clone()), bytes);
+        }
+        Ok(patch)
+    }
+
+    /// A column, from memory or from the file.
+    fn batches(&mut self, slot: Slot) -> Result<&Arc<[ArrayRef]>> {
+        if !self.held.contains_key(&slot) {
+            let kept = self.cut.kept.as_ref().and_then(|table| table.batches(slot, self.segment.id));
+            let batches = kept.map_or_else(|| self.read(slot), Ok)?;
+            self.held.insert(slot, batches);
+        }
+        Ok(&self.held[&slot])
+    }
+
+    fn read(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
+        let codec = &self.part.read.codec;
+        let (id, ty) = match slot {
+            Slot::Column(at) => (codec.copy_form().column(at), codec.column_type(at).oid),
+            _ => (Some(CopyForm::KEYS), Oid::BYTEA),
+        };
+        let chunk = id.and_then(|id| self.segment.contents.chunk(id));
+        let chunk = chunk.ok_or_else(|| SqlError::internal("a segment without a column that is read"))?;
+        self.is_read = true;
+        let batches = self.segment.column(chunk.id).map_err(|error| {
+            self.damage = Some(error);
+            SqlError::internal("a damaged segment")
+        })?;
+        let batches = batches.into_iter().map(|batch| stored::from_file(ty, chunk.form, batch));
+        let batches: Arc<[ArrayRef]> = batches.collect::<Result<_>>()?;
+        self.keep(slot, Kept::Batches(batches.clone()), memory_of(&batches));
+        Ok(batches)
+    }
+
+    /// As far as there is memory for it.
+    fn keep(&self, slot: Slot, kept: Kept, bytes: usize) {
+        if let Some(table) = &self.cut.kept
+            && self.memory.keep(bytes, table.wanted_before(slot))
+        {
+            self.memory.give_up(table.keep(slot, self.segment.id, kept, bytes));
+        }
+    }
+}
+
+/// Of the `rows` of one batch, those that are `wanted` and not `stale`.
+fn chosen(rows: &Range<usize>, wanted: &Range<usize>, stale: &[usize]) -> BooleanBuffer {
+    let (from, to) = (wanted.start.clamp(rows.start, rows.end), wanted.end.clamp(rows.start, rows.end));
+    let mut chosen = BooleanBufferBuilder::new(rows.len());
+    chosen.append_n(from - rows.start, false);
+    chosen.append_n(to - from, true);
+    chosen.append_n(rows.end - to, false);
+    let here = stale[stale.partition_point(|row| *row < from)..].iter().take_while(|row| **row < to);
+    here.for_each(|row| chosen.set_bit(row - rows.start, false));
+    chosen.finish()
+}
+
+/// The first of `0..len` that is not `before`.
+fn partition_point(len: usize, before: impl Fn(usize) -> bool) -> usize {
+    let (mut lo, mut hi) = (0, len);
+    while lo < hi {
+        let middle = lo.midpoint(hi);
+        if before(middle) { lo = middle + 1 } else { hi = middle }
+    }
+    lo
+}
+
+/// Batches share pages, which count once.
+fn memory_of(batches: &[ArrayRef]) -> usize {
+    let mut buffers = FxHashMap::default();
+    for data in batches.iter().map(|batch| batch.to_data()) {
+        let all = data.buffers().iter().chain(data.nulls().map(|nulls| nulls.buffer()));
+        buffers.extend(all.map(|buffer| (buffer.data_ptr(), buffer.capacity().max(buffer.len()))));
+    }
+    buffers.values().sum()
+}

@@ -1,0 +1,122 @@
+//! Whether a condition can be true for any row of a segment, by the bounds of its columns.
+//!
+//! Only DataFusion's own comparisons are looked at. They go by Arrow's order, as the bounds do; `lower` uses them only
+//! where that is PostgreSQL's order too. Of everything else the answer is yes.
+
+use crate::exec::batch::columnar::stored::PLAIN;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{
+    BinaryExpr, CastExpr, Column, DynamicFilterPhysicalExpr, InListExpr, IsNotNullExpr, IsNullExpr, Literal,
+};
+use datafusion::scalar::ScalarValue;
+use std::cmp::Ordering;
+use std::sync::Arc;
+use storage::segment::{Chunk, Zone};
+
+type Expr = Arc<dyn PhysicalExpr>;
+
+/// Describes a condition's column of that number.
+type Chunks<'f, 'c> = &'f dyn Fn(usize) -> Option<&'c Chunk>;
+
+pub(super) fn may_pass(condition: &Expr, rows: usize, chunks: Chunks<'_, '_>) -> bool {
+    let part = |part: &Expr| may_pass(part, rows, chunks);
+    let compares = |column: &Expr, op: Operator, value: &Expr| {
+        let (chunk, value) = (chunk_of(column, chunks)?, value.downcast_ref::<Literal>()?.value());
+        Some(chunk.nulls < rows && may_compare(chunk, op, value))
+    };
+    if let Some(binary) = condition.downcast_ref::<BinaryExpr>() {
+        let (left, right) = (binary.left(), binary.right());
+        return match *binary.op() {
+            Operator::And => part(left) && part(right),
+            Operator::Or => part(left) || part(right),
+            op @ (Operator::Eq
+            | Operator::NotEq
+            | Operator::Lt
+            | Operator::LtEq
+            | Operator::Gt
+            | Operator::GtEq) => {
+                compares(left, op, right).or_else(|| compares(right, op.swap()?, left)).unwrap_or(true)
+            }
+            _ => true,
+        };
+    }
+    if let Some(list) = condition.downcast_ref::<InListExpr>().filter(|list| !list.negated()) {
+        return list.list().iter().any(|item| compares(list.expr(), Operator::Eq, item).unwrap_or(true));
+    }
+    if let Some(test) = condition.downcast_ref::<IsNullExpr>() {
+        return chunk_of(test.arg(), chunks).is_none_or(|chunk| chunk.nulls > 0);
+    }
+    if let Some(test) = condition.downcast_ref::<IsNotNullExpr>() {
+        return chunk_of(test.arg(), chunks).is_none_or(|chunk| chunk.nulls < rows);
+    }
+    match current(condition) {
+        Some(now) => part(&now),
+        None => truth(condition) != Some(false),
+    }
+}
+
+/// Whether it is the filter of an operator above that wants all rows so far.
+pub(super) fn is_open(condition: &Expr) -> bool {
+    current(condition).is_some_and(|now| truth(&now) == Some(true))
+}
+
+fn current(condition: &Expr) -> Option<Expr> {
+    condition.downcast_ref::<DynamicFilterPhysicalExpr>()?.current().ok()
+}
+
+fn truth(condition: &Expr) -> Option<bool> {
+    match condition.downcast_ref::<Literal>()?.value() {
+        ScalarValue::Boolean(truth) => *truth,
+        _ => None,
+    }
+}
+
+/// A column, also one of integers that is made wider.
+fn chunk_of<'c>(expr: &Expr, chunks: Chunks<'_, 'c>) -> Option<&'c Chunk> {
+    match expr.downcast_ref::<CastExpr>().filter(|cast| *cast.cast_type() == DataType::Int64) {
+        Some(cast) => chunk_of(cast.expr(), chunks).filter(|chunk| matches!(chunk.zone, Zone::Integers(..))),
+        None => chunks(expr.downcast_ref::<Column>()?.index()),
+    }
+}
+
+fn may_compare(chunk: &Chunk, op: Operator, value: &ScalarValue) -> bool {
+    let Some((least, most)) = beside(&chunk.zone, value).filter(|_| chunk.form == PLAIN) else { return true };
+    match op {
+        Operator::Eq => least.is_le() && most.is_ge(),
+        Operator::NotEq => least.is_ne() || most.is_ne(),
+        Operator::Lt => least.is_lt(),
+        Operator::LtEq => least.is_le(),
+        Operator::Gt => most.is_gt(),
+        Operator::GtEq => most.is_ge(),
+        _ => true,
+    }
+}
+
+/// How the two bounds compare with a value.
+fn beside(zone: &Zone, value: &ScalarValue) -> Option<(Ordering, Ordering)> {
+    match zone {
+        Zone::Integers(least, most) => {
+            let value = match value {
+                ScalarValue::Int16(value) => i64::from((*value)?),
+                ScalarValue::Int32(value) => i64::from((*value)?),
+                ScalarValue::UInt32(value) => i64::from((*value)?),
+                ScalarValue::Int64(value) => (*value)?,
+                _ => return None,
+            };
+            Some((least.cmp(&value), most.cmp(&value)))
+        }
+        Zone::Bytes(least, most) => {
+            let value = match value {
+                ScalarValue::Utf8View(text) => text.as_deref()?.as_bytes(),
+                ScalarValue::BinaryView(bytes) | ScalarValue::FixedSizeBinary(_, bytes) => {
+                    bytes.as_deref()?
+                }
+                _ => return None,
+            };
+            Some((least[..].cmp(value), most[..].cmp(value)))
+        }
+        Zone::Unknown => None,
+    }
+}
