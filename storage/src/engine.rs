@@ -17,11 +17,13 @@
 pub mod any;
 pub mod batch;
 pub mod btree;
+pub mod hybrid;
 pub mod lsm;
 pub mod mem;
 
 pub use any::{AnyEngine, AnyIter, AnySnapshot};
 pub use batch::{BatchReader, Op, WriteBatch};
+pub use hybrid::{is_in_btree, reaches_btree};
 
 use crate::{Result, Ts};
 
@@ -130,6 +132,9 @@ pub trait Engine: Send + Sync + 'static {
     /// rewrites its files. A delete marker goes only together with all older versions of its key: by the log (`Op::Purge`),
     /// or in an engine that has them side by side.
     fn set_gc_safe_point(&self, safe_point: Ts);
+    /// The same for the keys of `is_in_btree`, in an engine that keeps them apart. Their delete markers go too, so no
+    /// version at or below `safe_point` may be still to come.
+    fn set_btree_safe_point(&self, _safe_point: Ts) {}
     /// Gives back the disk space of a span that a batch has removed: at once where files hold nothing else, otherwise
     /// when it is worth rewriting what lies beside it.
     fn reclaim(&self, space: Space, span: &Span) -> Result<()>;

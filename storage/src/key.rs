@@ -13,8 +13,8 @@ mod writer;
 
 pub use column::{ColumnOrder, DecimalClass, DecimalParts, KeyDatum, KeyKind, Nulls, SortOrder};
 pub use prefix::{
-    TABLE_BYTE, TablePrefix, UNLOGGED_SIDS, is_unlogged, prefix_end, prefix_span, split_table_prefix,
-    table_prefix,
+    BTREE_SIDS, TABLE_BYTE, TablePrefix, UNLOGGED_SIDS, is_unlogged, prefix_end, prefix_span,
+    split_table_prefix, table_prefix,
 };
 pub use reader::KeyReader;
 pub use writer::KeyWriter;

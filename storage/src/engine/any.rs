@@ -2,6 +2,8 @@
 //!
 //! An enum and not `dyn`: the hot calls are a match and a direct call.
 
+use super::btree::BtreeIter;
+use super::hybrid::{HybridEngine, HybridIter, HybridSnapshot};
 use super::lsm::{LsmEngine, LsmIter, LsmSnapshot};
 use super::mem::{MemEngine, MemIter, MemSnapshot};
 use super::{
@@ -10,17 +12,21 @@ use super::{
 use crate::{Result, Ts};
 
 /// The same call on whichever implementation an enum holds: their types differ, so no function can do it.
+/// Behind the call stand the variants that only this enum has.
 macro_rules! each {
-    ($any:expr, $inner:ident => $call:expr) => {
+    ($any:expr, $inner:ident => $call:expr $(, $more:ident)*) => {
         match $any {
+            Self::Hybrid($inner) => $call,
             Self::Lsm($inner) => $call,
             Self::Mem($inner) => $call,
+            $(Self::$more($inner) => $call,)*
         }
     };
 }
 
 /// Any engine.
 pub enum AnyEngine {
+    Hybrid(Box<HybridEngine>),
     Lsm(LsmEngine),
     Mem(MemEngine),
 }
@@ -28,12 +34,15 @@ pub enum AnyEngine {
 /// A snapshot of any engine.
 #[derive(Clone)]
 pub enum AnySnapshot {
+    Hybrid(HybridSnapshot),
     Lsm(LsmSnapshot),
     Mem(MemSnapshot),
 }
 
 /// A cursor of any engine.
 pub enum AnyIter {
+    Btree(BtreeIter),
+    Hybrid(HybridIter),
     Lsm(LsmIter),
     Mem(MemIter),
 }
@@ -41,6 +50,12 @@ pub enum AnyIter {
 impl From<MemEngine> for AnyEngine {
     fn from(engine: MemEngine) -> AnyEngine {
         AnyEngine::Mem(engine)
+    }
+}
+
+impl From<HybridEngine> for AnyEngine {
+    fn from(engine: HybridEngine) -> AnyEngine {
+        AnyEngine::Hybrid(Box::new(engine))
     }
 }
 
@@ -63,6 +78,7 @@ impl Engine for AnyEngine {
 
     fn snapshot(&self) -> AnySnapshot {
         match self {
+            AnyEngine::Hybrid(engine) => AnySnapshot::Hybrid(engine.snapshot()),
             AnyEngine::Lsm(engine) => AnySnapshot::Lsm(engine.snapshot()),
             AnyEngine::Mem(engine) => AnySnapshot::Mem(engine.snapshot()),
         }
@@ -104,6 +120,10 @@ impl Engine for AnyEngine {
         each!(self, engine => engine.set_gc_safe_point(safe_point))
     }
 
+    fn set_btree_safe_point(&self, safe_point: Ts) {
+        each!(self, engine => engine.set_btree_safe_point(safe_point))
+    }
+
     fn compact(&self, span: &Span) -> Result<()> {
         each!(self, engine => engine.compact(span))
     }
@@ -138,6 +158,7 @@ impl Snapshot for AnySnapshot {
 
     fn iter(&self, space: Space, span: &Span, mode: ReadMode) -> Result<AnyIter> {
         match self {
+            AnySnapshot::Hybrid(snapshot) => snapshot.iter(space, span, mode),
             AnySnapshot::Lsm(snapshot) => Ok(AnyIter::Lsm(snapshot.iter(space, span, mode)?)),
             AnySnapshot::Mem(snapshot) => Ok(AnyIter::Mem(snapshot.iter(space, span, mode)?)),
         }
@@ -150,26 +171,26 @@ impl Snapshot for AnySnapshot {
 
 impl Iter for AnyIter {
     fn seek_ge(&mut self, key: &[u8]) -> Result<bool> {
-        each!(self, iter => iter.seek_ge(key))
+        each!(self, iter => iter.seek_ge(key), Btree)
     }
 
     fn seek_lt(&mut self, key: &[u8]) -> Result<bool> {
-        each!(self, iter => iter.seek_lt(key))
+        each!(self, iter => iter.seek_lt(key), Btree)
     }
 
     fn next(&mut self) -> Result<bool> {
-        each!(self, iter => iter.next())
+        each!(self, iter => iter.next(), Btree)
     }
 
     fn prev(&mut self) -> Result<bool> {
-        each!(self, iter => iter.prev())
+        each!(self, iter => iter.prev(), Btree)
     }
 
     fn key(&self) -> &[u8] {
-        each!(self, iter => iter.key())
+        each!(self, iter => iter.key(), Btree)
     }
 
     fn value(&self) -> &[u8] {
-        each!(self, iter => iter.value())
+        each!(self, iter => iter.value(), Btree)
     }
 }

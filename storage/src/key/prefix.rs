@@ -3,8 +3,11 @@
 use crate::engine::Span;
 use crate::{Error, Result};
 
-/// First byte of the keys of tables in the LSM engine.
+/// First byte of the keys of tables.
 pub const TABLE_BYTE: u8 = 0x03;
+
+/// Storage ids from here up to `UNLOGGED_SIDS` are of tables in the B+tree (`engine::hybrid`).
+pub const BTREE_SIDS: u64 = 1 << 31;
 
 /// Storage ids from here on are of tables that end with their session: no log holds what changes nothing else, and
 /// after a crash nothing of them counts. Their keys lie behind those of all others.

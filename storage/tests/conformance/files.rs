@@ -72,6 +72,11 @@ fn lsm_loading() {
 }
 
 #[test]
+fn hybrid_loading() {
+    loading(Subject::hybrid(16 << 20));
+}
+
+#[test]
 fn btree_loading() {
     loading(Subject::btree(256));
 }

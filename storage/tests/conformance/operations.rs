@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 use storage::Ts;
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
 
-/// Keys of a small alphabet, of all lengths from 0: prefixes of one another, too.
+/// Keys of a small alphabet, of all lengths from 0: prefixes of one another, too. Some lie where the hybrid engine changes
+/// its store.
 fn random_key(rng: &mut SmallRng) -> Vec<u8> {
     let len = rng.random_range(0..12);
-    (0..len).map(|_| [0u8, 3, 5, 0xFF][rng.random_range(0..4)]).collect()
+    let start = [&[][..], &[], &[3, 0xF3], &[3, 0xF3, 0x80]][rng.random_range(0..4)];
+    start.iter().copied().chain((0..len).map(|_| [0u8, 3, 5, 0xFF][rng.random_range(0..4)])).collect()
 }
 
 fn random_turn(rng: &mut SmallRng, applied: &mut u64) -> Turn {
@@ -152,9 +154,19 @@ fn lsm_random_operations() {
 }
 
 #[test]
+fn hybrid_random_operations() {
+    random_operations(Subject::hybrid(256 << 10), 1, 300);
+}
+
+#[test]
 fn btree_random_operations() {
     random_operations(Subject::btree(256), 1, 300);
     random_operations(Subject::btree(8192), 2, 300);
+}
+
+/// One of 99 keys, half of them in each store of the hybrid engine.
+fn few(n: u8) -> Vec<u8> {
+    vec![3, 0xF3, 80 + n]
 }
 
 /// An engine that crashes after every step, and gets the turns that it lost again, as a node's log brings
@@ -170,22 +182,21 @@ fn recovers_by_replay(mut subject: Subject<impl Engine>, seed: u64, steps: u64) 
         match rng.random_range(0..10) {
             0..5 => {
                 for _ in 0..rng.random_range(1..200) {
-                    batch.put(Space::Data, &[9, rng.random_range(0..99)], &[rng.random(); 40]);
-                    batch.delete(Space::Intent, &[9, rng.random_range(0..99)]);
+                    batch.put(Space::Data, &few(rng.random_range(0..99)), &[rng.random(); 40]);
+                    batch.delete(Space::Intent, &few(rng.random_range(0..99)));
                 }
             }
             5..7 => {
                 let space = if rng.random_bool(0.5) { Space::Data } else { Space::Intent };
-                let entries: Vec<_> = (0..99u8).map(|n| ([9, n], [rng.random::<u8>(); 40])).collect();
+                let entries: Vec<_> = (0..99u8).map(|n| (few(n), [rng.random::<u8>(); 40])).collect();
                 let file = subject.engine.stage(space, &mut |file| {
                     entries.iter().try_for_each(|(key, value)| file.add(key, value))
                 });
                 batch.load(space, &file.unwrap().unwrap());
-                model.spaces[space as usize].extend(entries.iter().map(|(k, v)| (k.to_vec(), v.to_vec())));
+                model.spaces[space as usize].extend(entries.iter().map(|(k, v)| (k.clone(), v.to_vec())));
             }
             7 => {
-                let span =
-                    Span { lo: vec![9, rng.random_range(0..50)], hi: vec![9, rng.random_range(50..99)] };
+                let span = Span { lo: few(rng.random_range(0..50)), hi: few(rng.random_range(50..99)) };
                 let space = if rng.random_bool(0.5) { Space::Data } else { Space::Intent };
                 batch.delete_range(space, &span.lo, &span.hi);
                 let turn = vec![(RANGES[0], batch, state)];
@@ -241,6 +252,11 @@ fn lsm_recovers_by_replay() {
         recovers_by_replay(Subject::lsm(memtables), seed, 40);
     }
     eprintln!("engine on disk: {} crashes", runs * 40);
+}
+
+#[test]
+fn hybrid_recovers_by_replay() {
+    (0..long_run(2, 4000)).for_each(|seed| recovers_by_replay(Subject::hybrid(256 << 10), seed, 30));
 }
 
 #[test]

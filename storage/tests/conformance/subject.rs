@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use storage::engine::btree::{BtreeEngine, BtreeOptions};
+use storage::engine::hybrid::{FOLDERS, HybridEngine, HybridOptions};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::mem::MemEngine;
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
@@ -64,6 +65,24 @@ impl Subject<BtreeEngine> {
         let crash = move |engine: &mut BtreeEngine| {
             vfs = vfs.power_cut();
             *engine = open(&vfs);
+        };
+        Subject { engine, crash: Box::new(crash) }
+    }
+}
+
+impl Subject<HybridEngine> {
+    /// Its crash is a copy, as the LSM's: that store flushes by itself, the tree only at checkpoints.
+    pub(crate) fn hybrid(write_buffer_bytes: usize) -> Self {
+        let lsm = LsmOptions { write_buffer_bytes, ..LsmOptions::within(12 << 20) };
+        let options =
+            HybridOptions { lsm, btree: BtreeOptions { page_bytes: 512, ..BtreeOptions::within(64 << 10) } };
+        let (dir, mut generation) = (tempfile::tempdir().unwrap(), 0);
+        let engine = HybridEngine::open(&dir.path().join("0"), &options).unwrap();
+        let crash = move |engine: &mut HybridEngine| {
+            let [from, to] = [generation, generation + 1].map(|n: u32| dir.path().join(n.to_string()));
+            generation += 1;
+            FOLDERS.into_iter().for_each(|store| copy_consistently(&from.join(store), &to.join(store)));
+            *engine = HybridEngine::open(&to, &options).unwrap();
         };
         Subject { engine, crash: Box::new(crash) }
     }

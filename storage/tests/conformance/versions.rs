@@ -233,6 +233,11 @@ fn lsm_purges() {
 }
 
 #[test]
+fn hybrid_purges() {
+    purges(&Subject::hybrid(16 << 20));
+}
+
+#[test]
 fn btree_purges() {
     purges(&Subject::btree(256));
 }
