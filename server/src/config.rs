@@ -76,6 +76,9 @@ pub struct Options {
     /// How long old row versions are kept: a time with unit (ms, s, min, h, d) [default: 10min]
     #[arg(long, env = "PHANTOMDB_GC_TTL", value_name = "TIME")]
     pub gc_ttl: Option<String>,
+    /// The same for tables with access method btree, if it is shorter [default: 10s]
+    #[arg(long, env = "PHANTOMDB_BTREE_GC_TTL", value_name = "TIME")]
+    pub btree_gc_ttl: Option<String>,
     /// Size at which a range splits [default: ranges do not split]
     #[arg(long, env = "PHANTOMDB_RANGE_SIZE", value_name = "SIZE")]
     pub range_size: Option<String>,
@@ -131,7 +134,7 @@ pub struct Options {
 }
 
 /// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 29] = [
+const KEYS: [&str; 30] = [
     "data-dir",
     "sql-addr",
     "socket-dir",
@@ -145,6 +148,7 @@ const KEYS: [&str; 29] = [
     "replace-after",
     "memory",
     "gc-ttl",
+    "btree-gc-ttl",
     "range-size",
     "saga-urls",
     "max-connections",
@@ -189,6 +193,7 @@ pub struct Config {
     pub memory: u64,
     /// Age at which old row versions may be removed.
     pub gc_ttl: Duration,
+    pub btree_gc_ttl: Duration,
     /// Bytes from which on a range splits; `None`: no range does.
     pub range_size: Option<u64>,
     /// Where steps of sagas may call.
@@ -251,6 +256,7 @@ impl Options {
             replace_after: self.replace_after.or(file.replace_after),
             memory: self.memory.or(file.memory),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
+            btree_gc_ttl: self.btree_gc_ttl.or(file.btree_gc_ttl),
             range_size: self.range_size.or(file.range_size),
             saga_urls: self.saga_urls.or(file.saga_urls),
             max_connections: self.max_connections.or(file.max_connections),
@@ -315,7 +321,8 @@ impl Options {
             http_addr,
             cluster,
             memory: memory(self.memory.as_deref().unwrap_or("25%"))?,
-            gc_ttl: gc_ttl(self.gc_ttl.as_deref().unwrap_or("10min"))?,
+            gc_ttl: gc_ttl("gc-ttl", self.gc_ttl.as_deref().unwrap_or("10min"))?,
+            btree_gc_ttl: gc_ttl("btree-gc-ttl", self.btree_gc_ttl.as_deref().unwrap_or("10s"))?,
             range_size: self.range_size.as_deref().map(range_size).transpose()?,
             saga_urls: urls(self.saga_urls.as_deref().unwrap_or_default())?,
             max_connections,
@@ -421,9 +428,9 @@ fn size(text: &str) -> Option<u64> {
 }
 
 /// A second at least: a statement must be able to take its snapshot before it is too old.
-fn gc_ttl(text: &str) -> Result<Duration, ConfigError> {
-    let ttl = time("gc-ttl", text)?;
-    if ttl < Duration::from_secs(1) { wrong("gc-ttl: at least 1s is needed") } else { Ok(ttl) }
+fn gc_ttl(option: &str, text: &str) -> Result<Duration, ConfigError> {
+    let ttl = time(option, text)?;
+    if ttl < Duration::from_secs(1) { wrong(format!("{option}: at least 1s is needed")) } else { Ok(ttl) }
 }
 
 /// Within PostgreSQL's bounds.
@@ -507,9 +514,9 @@ mod tests {
         for bad in ["1KiB", "25%", "much", "99999999TiB"] {
             assert!(range_size(bad).is_err(), "{bad}");
         }
-        assert_eq!(gc_ttl("90 min").unwrap(), Duration::from_secs(5400));
+        assert_eq!(gc_ttl("gc-ttl", "90 min").unwrap(), Duration::from_secs(5400));
         for bad in ["", "10", "1.5h", "-1s", "999ms", "10minutes", "99999999999999999d"] {
-            assert!(gc_ttl(bad).is_err(), "{bad}");
+            assert!(gc_ttl("gc-ttl", bad).is_err(), "{bad}");
         }
         assert_eq!(authentication_timeout("2min").unwrap(), Duration::from_secs(120));
         for bad in ["0s", "1500ms", "11min", "1"] {

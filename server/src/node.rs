@@ -6,7 +6,7 @@
 //! | `LOCK` | held while a process uses the directory |
 //! | `STORE`, `FEATURES` | which builds may open it (`store`) |
 //! | `log/` | the raft log |
-//! | `lsm/` | the row engine |
+//! | `lsm/`, `btree/` | the two stores of the row engine |
 //! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
 //! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
 //! | `certs/` | the certificate made at the first secure start |
@@ -24,7 +24,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
 use storage::engine::AnyEngine;
-use storage::engine::lsm::{LsmEngine, LsmOptions};
+use storage::engine::hybrid::{HybridEngine, HybridOptions};
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{DirLock, RealVfs, Vfs};
 use txn::Limits;
@@ -72,7 +72,8 @@ impl Node {
             options.network = Some(Network { transport, inbox: inbox(&dir), replace_after });
             (options.node_id, net) = (entered.identity().id(), Some(entered));
         }
-        let engine = LsmOptions { open_files: engine_files, ..budget.engine };
+        let mut engine = budget.engine;
+        engine.lsm.open_files = engine_files;
         let opened = tokio::task::spawn_blocking(move || {
             let (engine, log) = open_storage(&dir, &engine)?;
             cluster::Node::start(options, engine, log, env)
@@ -129,9 +130,9 @@ pub(crate) fn inbox(dir: &Path) -> Inbox {
     Inbox { vfs: Arc::new(RealVfs), dir: dir.join("snapshot") }
 }
 
-pub(crate) fn open_storage(dir: &Path, engine: &LsmOptions) -> Result<(Arc<AnyEngine>, RaftLog), String> {
-    let engine = LsmEngine::open(&dir.join("lsm"), engine)
-        .map_err(|e| format!("the row engine in {}: {e}", dir.join("lsm").display()))?;
+pub(crate) fn open_storage(dir: &Path, engine: &HybridOptions) -> Result<(Arc<AnyEngine>, RaftLog), String> {
+    let engine =
+        HybridEngine::open(dir, engine).map_err(|e| format!("the row engine in {}: {e}", dir.display()))?;
     let log = RaftLog::open(Arc::new(RealVfs), &dir.join(LOG), LogOptions::default())
         .map_err(|e| format!("the log in {}: {e}", dir.join(LOG).display()))?;
     Ok((Arc::new(AnyEngine::from(engine)), log))
@@ -144,7 +145,7 @@ pub(crate) struct Budget {
     pub(crate) shared: usize,
     pub(crate) all: usize,
     pub(crate) txn: Limits,
-    engine: LsmOptions,
+    engine: HybridOptions,
 }
 
 impl Budget {
@@ -156,8 +157,9 @@ impl Budget {
             buffer_bytes: (part(15) / 2).min(MOST_OF_ONE_TRANSACTION),
             buffers_bytes: part(15),
             gc_ttl: config.gc_ttl,
+            btree_gc_ttl: config.btree_gc_ttl,
             ..Limits::default()
         };
-        Budget { shared: part(65), all, txn, engine: LsmOptions::within(part(35)) }
+        Budget { shared: part(65), all, txn, engine: HybridOptions::within(part(35)) }
     }
 }

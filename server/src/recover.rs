@@ -11,7 +11,7 @@ use cluster::snapshot::Export;
 use cluster::transport::{Frame, Full, Pulse, Transport};
 use cluster::{NoHandler, NodeId, SystemEnv, Tso};
 use std::sync::Arc;
-use storage::engine::lsm::LsmOptions;
+use storage::engine::hybrid::HybridOptions;
 use storage::vfs::{RealVfs, Vfs};
 
 /// Enough to replay a log.
@@ -37,7 +37,7 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
     let node = Identity::of_directory(dir).map_err(failed)?.ok_or_else(no_member)?;
     let _lock = RealVfs.lock(&dir.join("LOCK")).map_err(failed)?;
     Store::open(dir).map_err(StartError)?;
-    let (engine, log) = open_storage(dir, &LsmOptions::within(ENGINE_BYTES)).map_err(StartError)?;
+    let (engine, log) = open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(StartError)?;
     let env = Arc::new(SystemEnv::default());
     let tso = Arc::new(Tso::new(env.clone(), Box::new(|| {})));
     let network =

@@ -42,6 +42,9 @@ pub fn txn_error(error: txn::Error) -> SqlError {
                 .with_detail("The node stopped or lost the lead while the commit was on its way.")
         }
         Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
+        Error::TooOldForBtree => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old")
+            .with_detail("Tables with access method \"btree\" keep old versions of rows for a shorter time.")
+            .with_hint("The server's option --btree-gc-ttl says for how long."),
         Error::ReadOnly => SqlError::new(
             SqlState::READ_ONLY_SQL_TRANSACTION,
             "cannot execute statement in a read-only transaction",

@@ -14,7 +14,7 @@ use storage::mvcc;
 use crate::across::{self, Resolver};
 use crate::backend::Backend;
 use crate::cursor::Cursor;
-use crate::gc::History;
+use crate::gc::{BtreeGc, History};
 use crate::key::{self, Coverage};
 use crate::large::{self, resolve};
 use crate::lock::TxnId;
@@ -42,6 +42,7 @@ pub struct TxnDb {
     pub(crate) limits: Limits,
     pub(crate) pins: Pins,
     pub(crate) gc: Mutex<History>,
+    pub(crate) btree_gc: BtreeGc,
     next_txn: AtomicU64,
     pub(crate) resolver: Resolver,
     pub(crate) reserved: ReservedReads,
@@ -70,8 +71,9 @@ impl TxnDb {
         limits: Limits,
     ) -> Arc<TxnDb> {
         let (pins, gc, next_txn) = (Pins::default(), Mutex::default(), AtomicU64::new(1));
-        let (resolver, reserved) = (Resolver::default(), ReservedReads::default());
-        Arc::new(TxnDb { backend, participant, limits, pins, gc, next_txn, resolver, reserved })
+        let (resolver, reserved, btree_gc) =
+            (Resolver::default(), ReservedReads::default(), BtreeGc::default());
+        Arc::new(TxnDb { backend, participant, limits, pins, gc, btree_gc, next_txn, resolver, reserved })
     }
 
     /// The snapshot of a statement that begins now: at or above every acknowledged commit.
@@ -156,7 +158,7 @@ impl TxnDb {
             return Lookup::Wait;
         }
         let cached = self.participant.cache.look(hash, key, |newest| match &newest.row {
-            _ if newest.ts > ts => None,
+            _ if newest.ts > ts || self.btree_gc.has_lost(key, ts) => None,
             row => Some(row.as_ref().map(&mut read)),
         });
         let found = match cached.flatten() {
@@ -208,6 +210,7 @@ impl TxnDb {
     pub(crate) async fn read_fenced(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
         if let Some(newest) = self.participant.cache.get(hash, key)
             && newest.ts <= ts
+            && !self.btree_gc.has_lost(key, ts)
         {
             return Ok(newest);
         }
@@ -266,7 +269,7 @@ impl TxnDb {
         self.participant.cache.fill(hash, key, ticket, &newest);
         let seen = if newest.ts <= ts { newest } else { read(ts)? };
         self.check_age(ts)?;
-        Ok(seen)
+        if self.btree_gc.has_lost(key, ts) { Err(Error::TooOldForBtree) } else { Ok(seen) }
     }
 
     /// Fails if versions that a snapshot at `ts` needs may have been removed before now, or if the engine has become

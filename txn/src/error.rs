@@ -40,6 +40,9 @@ pub enum Error {
     /// Versions that the snapshot needs may be gone.
     #[error("snapshot too old")]
     SnapshotTooOld,
+    /// The same, of tables in the B+tree alone.
+    #[error("snapshot too old for a table in the B+tree")]
+    TooOldForBtree,
     /// A transaction that began as read only was asked to commit writes.
     #[error("write in a read-only transaction")]
     ReadOnly,

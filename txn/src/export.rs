@@ -114,6 +114,7 @@ impl Export {
                 valid = iter.next().map_err(Error::from)?;
             }
             self.db.check_age(needed)?;
+            self.db.btree_gc.check(span, needed)?;
             next = valid.then(|| iter.key().to_vec());
         }
         Ok(())

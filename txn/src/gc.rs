@@ -15,12 +15,16 @@
 //!    (`sweep`). The engine's own compactions drop covered versions as well, on their way.
 //! 3. `erase` removes a span that no reader at or above the safe point can reach: dropped tables.
 //!
+//! Tables in the B+tree have a second safe point, ahead of this one, and turns of their own (`btree`).
+//!
 //! | entry | space | key | value |
 //! |---|---|---|---|
 //! | safe point | `Data`, at `Ts::ZERO` | `0x02 · range · 0x82` | u64 BE |
+//! | that of the B+tree | `Data`, at `Ts::ZERO` | `0x02 · range · 0x90` | u64 BE, then for each range its id and applied index, u64 BE |
 //!
 //! Time is the caller's monotonic clock: the wall clock decides nothing here.
 
+mod btree;
 mod covered;
 mod sweep;
 
@@ -29,13 +33,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use storage::Ts;
-use storage::engine::{AnySnapshot, Engine as _, ReadMode, Snapshot, Space, WriteBatch};
+use storage::engine::{AnySnapshot, Engine as _, ReadMode, Snapshot, Space, WriteBatch, is_in_btree};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
 
 use crate::large::spill::Pipeline;
 use crate::participant::RANGE;
 use crate::planted::Bug;
 use crate::{Result, TxnDb};
+pub(crate) use btree::BtreeGc;
 pub(crate) use covered::{Covered, CoveredKeys};
 
 /// Notes that are kept while something holds the safe point back; older ones are merged.
@@ -112,7 +117,7 @@ impl TxnDb {
     /// Moves the safe point on, if time and readers let it; `now` is the time of a monotonic clock.
     /// To be called many times within `Limits::gc_ttl`, by one caller. Answers the safe point.
     pub async fn advance_gc(self: &Arc<Self>, now: Duration) -> Result<Ts> {
-        let covered = self.participant.covered.take();
+        let covered = self.participant.covered.take(|index| !is_in_btree(index));
         let (safe, stored) = {
             let mut history = self.gc.lock();
             history.note(now, self.snapshot_ts(), covered);
@@ -130,7 +135,7 @@ impl TxnDb {
         // Readers test the floor after they have read: it must rise before versions can go.
         self.participant.raise_gc_floor(safe);
         let mut pipeline = Pipeline::new(self.clone());
-        pipeline.send(record(safe)).await?;
+        pipeline.send(record(SAFE_POINT, &safe.0.to_be_bytes())).await?;
         pipeline.drain().await?;
         self.backend.engine().set_gc_safe_point(safe);
         self.gc.lock().stored = safe;
@@ -161,34 +166,36 @@ impl TxnDb {
 
     /// Takes up the safe point that the range's log has brought.
     pub(crate) fn restore_safe_point(&self) -> Result<()> {
-        let safe = stored(&self.backend.snapshot())?;
+        let (safe, _) = stored(&self.backend.snapshot(), SAFE_POINT)?;
         self.participant.raise_gc_floor(safe);
         self.backend.engine().set_gc_safe_point(safe);
         self.gc.lock().stored = safe;
-        Ok(())
+        self.restore_btree_safe_point()
     }
 }
 
-fn key() -> Vec<u8> {
-    cluster::keys::range_local(RANGE, SAFE_POINT)
+fn key(tag: u8) -> Vec<u8> {
+    cluster::keys::range_local(RANGE, tag)
 }
 
-fn record(safe: Ts) -> WriteBatch {
-    let (mut key, mut value) = (key(), Vec::new());
+fn record(tag: u8, row: &[u8]) -> WriteBatch {
+    let (mut key, mut value) = (key(tag), Vec::new());
     push_suffix(&mut key, Ts::ZERO);
-    push_version(&mut value, Version { tag: TxnTag(0), row: Some(&safe.0.to_be_bytes()) });
+    push_version(&mut value, Version { tag: TxnTag(0), row: Some(row) });
     let mut batch = WriteBatch::new();
     batch.put(Space::Data, &key, &value);
     batch
 }
 
-fn stored(snapshot: &AnySnapshot) -> Result<Ts> {
-    let Some((_, value)) = snapshot.get_le_ts(&key(), Ts::MAX, ReadMode::Block)? else {
-        return Ok(Ts::ZERO);
+/// A safe point, and the numbers behind it.
+fn stored(snapshot: &AnySnapshot, tag: u8) -> Result<(Ts, Vec<u64>)> {
+    let Some((_, value)) = snapshot.get_le_ts(&key(tag), Ts::MAX, ReadMode::Block)? else {
+        return Ok((Ts::ZERO, vec![]));
     };
-    let bytes = read_version(&value)?.row.and_then(|row| row.try_into().ok());
-    let bytes = bytes.ok_or(storage::Error::Malformed { what: "safe point" })?;
-    Ok(Ts(u64::from_be_bytes(bytes)))
+    let Some(([safe, more @ ..], [])) = read_version(&value)?.row.map(<[u8]>::as_chunks::<8>) else {
+        return Err(storage::Error::Malformed { what: "safe point" }.into());
+    };
+    Ok((Ts(u64::from_be_bytes(*safe)), more.iter().copied().map(u64::from_be_bytes).collect()))
 }
 
 #[cfg(test)]

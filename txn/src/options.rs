@@ -52,6 +52,8 @@ pub struct Limits {
     pub file_bytes: usize,
     /// Age at which old versions may be removed, unless a transaction still reads them.
     pub gc_ttl: Duration,
+    /// The same for tables in the B+tree, if it is shorter.
+    pub btree_gc_ttl: Duration,
     /// Bytes of old versions in one index that are worth rewriting it for.
     pub gc_bytes: usize,
     /// A scan that runs longer takes a new engine snapshot (at the same timestamp).
@@ -70,6 +72,7 @@ impl Default for Limits {
             chunk_bytes: 2 << 20,
             file_bytes: 64 << 20,
             gc_ttl: Duration::from_secs(600),
+            btree_gc_ttl: Duration::from_secs(10),
             gc_bytes: 8 << 20,
             scan_reopen: Duration::from_secs(5),
             resolve_pause: Duration::from_millis(50),

@@ -190,6 +190,7 @@ impl Core {
             Ok(()) => {}
         }
         self.db.check_age(self.pin.ts())?;
+        self.db.btree_gc.check(&self.span, self.pin.ts())?;
         if out.is_empty() {
             self.done = true;
             self.base = None;

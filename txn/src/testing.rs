@@ -1,6 +1,7 @@
 //! A node without threads for the tests: proposals are applied at once, or held until the test says
 //! so, or lost; ranges split where the test says so. Every interleaving is the test's choice.
 
+mod btree_gc;
 mod clock;
 mod crashes;
 mod dead;

@@ -66,7 +66,7 @@ impl Overlay {
 
 impl ReadView {
     pub(crate) fn new(db: Arc<TxnDb>, ts: Ts, overlay: Option<Overlay>) -> ReadView {
-        ReadView { db, ts, overlay, reads: None, pin: None }
+        ReadView { pin: Some(Arc::new(db.btree_gc.hold(ts))), db, ts, overlay, reads: None }
     }
 
     pub(crate) fn recorded(mut self, reads: Option<Arc<ReadSet>>) -> ReadView {

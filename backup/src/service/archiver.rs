@@ -121,7 +121,7 @@ impl Archiver {
         let (db, mut state) = (&service.db, service.state.get());
         let known = state.scheduled(run.schedule.id).and_then(|scheduled| scheduled.archived);
         // A build that knows no backups may have collected garbage meanwhile.
-        let parent = known.filter(|known| goes_on && known.until >= db.gc_safe_point());
+        let parent = known.filter(|known| goes_on && known.until >= db.btree_safe_point());
         if known.is_some() && parent.is_none() {
             tracing::error!(
                 schedule = run.schedule.name,

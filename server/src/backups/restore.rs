@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;
-use storage::engine::lsm::LsmOptions;
+use storage::engine::hybrid::{self, HybridOptions};
 use storage::vfs::{DirLock, RealVfs, Vfs};
 use txn::{Limits, TxnDb};
 
@@ -27,7 +27,7 @@ const ENGINE_BYTES: usize = 256 << 20;
 /// What may be in a directory that counts as empty: a file system's own, and the lock.
 const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
 /// What a restore makes.
-const FOLDERS: [&str; 2] = ["log", "lsm"];
+const FOLDERS: [&str; 3] = ["log", hybrid::FOLDERS[0], hybrid::FOLDERS[1]];
 const FILES: [&str; 2] = ["STORE", "STORE.tmp"];
 
 /// A clock that is past the restored moment, whatever this machine's says: new commits must lie above all versions.
@@ -117,7 +117,8 @@ fn begin(dir: &Path) -> backup::Result<DirLock> {
 /// Through a node of its own, which nobody can reach. Durable on return.
 fn load(work: &Work, image: &Image, dir: &Path) -> backup::Result<u64> {
     let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
-    let (engine, log) = open_storage(dir, &LsmOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
+    let (engine, log) =
+        open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
     let env = Arc::new(After(SystemEnv::default(), image.ts()));
     let node = cluster::Node::start(NodeOptions::default(), engine, log, env).map_err(of_node)?;
     let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;

@@ -234,6 +234,7 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     let texts = [
         ("--memory", Some((config.memory / nodes as u64).max(LEAST_MEMORY).to_string())),
         ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
+        ("--btree-gc-ttl", Some(format!("{}ms", config.btree_gc_ttl.as_millis()))),
         ("--range-size", config.range_size.map(|bytes| bytes.to_string())),
         ("--saga-urls", Some(urls.collect::<Vec<_>>().join(","))),
         ("--max-connections", Some(config.max_connections.to_string())),

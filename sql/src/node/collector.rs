@@ -15,6 +15,8 @@ use txn::TxnOptions;
 
 /// Turns within the time that history is kept.
 const TURNS: u32 = 20;
+/// The same for the B+tree: each may cost an entry of the log.
+const BTREE_TURNS: u32 = 10;
 /// Bounds of the pause between two turns.
 const SHORTEST: Duration = Duration::from_millis(50);
 const LONGEST: Duration = Duration::from_secs(10);
@@ -35,6 +37,13 @@ pub(super) fn start(node: &Arc<SqlNode>) {
         every(pause, Arc::downgrade(node), async |node: Arc<SqlNode>| {
             erase_abandoned(&node).await?;
             node.db.collect_garbage().await.map_err(txn_error)
+        }),
+    );
+    let pause = (node.db.btree_gc_ttl() / BTREE_TURNS).clamp(SHORTEST, LONGEST);
+    spawn(
+        node,
+        every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
+            node.db.collect_btree_garbage(began.elapsed()).await.map_err(txn_error)
         }),
     );
 }

@@ -53,11 +53,11 @@ impl CoveredKeys {
         }
     }
 
-    /// What has been noted since the last call.
-    pub(crate) fn take(&self) -> BTreeMap<Vec<u8>, Covered> {
+    /// What has been noted of some indexes since it was last taken.
+    pub(crate) fn take(&self, is_wanted: fn(&[u8]) -> bool) -> BTreeMap<Vec<u8>, Covered> {
         let mut all = BTreeMap::<Vec<u8>, Covered>::new();
         for Padded(shard) in &self.shards {
-            for (index, covered) in std::mem::take(&mut *shard.lock()) {
+            for (index, covered) in shard.lock().extract_if(|index, _| is_wanted(index)) {
                 all.entry(index).or_default().add(covered);
             }
         }

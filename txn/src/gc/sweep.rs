@@ -16,7 +16,7 @@ use crate::key::{self, prefix_end};
 use crate::{Result, TxnDb};
 
 /// An index is rewritten when this part of what has to be rewritten for it is garbage: a fifth.
-const WORTH_PART: u64 = 5;
+pub(super) const WORTH_PART: u64 = 5;
 /// Spans that one batch removes.
 const MOST_SPANS: usize = 1024;
 /// Keys that one batch purges: every replica reads them while it applies, and commits wait behind that.

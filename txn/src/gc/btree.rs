@@ -1,0 +1,143 @@
+//! Tables in the B+tree keep their history for a shorter time, `Limits::btree_gc_ttl`: their rows come and go, and what is
+//! dead should leave while its page is still in memory.
+//!
+//! So they have a safe point of their own, ahead of the general one. It moves only when there is something to remove, and
+//! stays below all that holds the general one back and below every view: a view that is not pinned is still good for
+//! `Limits::gc_ttl`. Only who asks for the past can lie below it, and is refused these tables and no others.
+//!
+//! The tree drops delete markers by itself, so no version at or below its safe point may be still to come. On the leader
+//! none is. A follower hears of the safe point in one range and may lag in another, where a large transaction's version
+//! lies behind the marker that covers it: so the record says how far the leader had applied each range.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use storage::Ts;
+use storage::engine::{Engine as _, RangeId, Snapshot as _, Span, is_in_btree, reaches_btree};
+
+use super::sweep::WORTH_PART;
+use super::{Covered, History, record, stored};
+use crate::db::off_thread;
+use crate::key::prefix_end;
+use crate::large::spill::Pipeline;
+use crate::pins::{Pin, Pins};
+use crate::{Error, Result, TxnDb};
+
+const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 0x10;
+/// Garbage in one index that is worth an entry of the log: a few pages.
+const LEAST_BYTES: u64 = 16 << 10;
+/// What a deleted key takes beside its row: the marker, and the headers of both.
+const MARKER_BYTES: u64 = 64;
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct BtreeGc {
+    /// Snapshots below it may miss versions in the B+tree.
+    floor: AtomicU64,
+    views: Pins,
+    history: Mutex<History>,
+    /// Covered until the last turn. A commit counts that before it has its timestamp, so it waits for the next one.
+    counted: Mutex<BTreeMap<Vec<u8>, Covered>>,
+}
+
+impl BtreeGc {
+    /// Keeps what a view at `ts` sees in the B+tree for as long as it is kept in the LSM.
+    pub(crate) fn hold(&self, ts: Ts) -> Pin {
+        self.views.pin(ts)
+    }
+
+    fn has_passed(&self, ts: Ts) -> bool {
+        ts.0 < self.floor.load(SeqCst)
+    }
+
+    /// Whether the version of a key that a snapshot at `ts` sees may be gone. To be asked after reading.
+    pub(crate) fn has_lost(&self, key: &[u8], ts: Ts) -> bool {
+        is_in_btree(key) && self.has_passed(ts)
+    }
+
+    /// The same of a span, as an error.
+    pub(crate) fn check(&self, span: &Span, ts: Ts) -> Result<()> {
+        let has_lost = self.has_passed(ts) && reaches_btree(&span.lo, &span.hi);
+        if has_lost { Err(Error::TooOldForBtree) } else { Ok(()) }
+    }
+}
+
+impl TxnDb {
+    /// Removes from the B+tree what has been dead for long enough; `now` is the time of a monotonic clock. To be called
+    /// several times within `btree_gc_ttl`, by one caller.
+    pub async fn collect_btree_garbage(self: &Arc<Self>, now: Duration) -> Result<()> {
+        let gc = &self.btree_gc;
+        let covered = std::mem::replace(&mut *gc.counted.lock(), self.participant.covered.take(is_in_btree));
+        let safe = {
+            let mut history = gc.history.lock();
+            history.note(now, self.snapshot_ts(), covered);
+            let held = self.oldest_needed().min(gc.views.oldest().unwrap_or(Ts::MAX));
+            history.settle(now, self.btree_gc_ttl(), held)
+        };
+        let Some(safe) = safe else { return Ok(()) };
+        let due = self.due_in_btree()?;
+        if due.is_empty() {
+            return Ok(());
+        }
+        self.forget_btree_before(safe).await?;
+        for span in due {
+            gc.history.lock().due.remove(&span.lo);
+            let db = self.clone();
+            off_thread(move || Ok(db.backend.engine().compact(&span)?)).await?;
+        }
+        Ok(())
+    }
+
+    /// How long old versions are kept in the B+tree.
+    pub fn btree_gc_ttl(&self) -> Duration {
+        self.limits.btree_gc_ttl.min(self.limits.gc_ttl)
+    }
+
+    /// Snapshots below it cannot read tables in the B+tree any more. It is never below `gc_safe_point`.
+    pub fn btree_safe_point(&self) -> Ts {
+        Ts(self.btree_gc.floor.load(SeqCst)).max(self.gc_safe_point())
+    }
+
+    /// The indexes that are worth being read for their garbage.
+    fn due_in_btree(&self) -> Result<Vec<Span>> {
+        let least = LEAST_BYTES.min(self.limits.gc_bytes as u64);
+        let (all, mut due) = (self.btree_gc.history.lock().due.clone(), vec![]);
+        for (index, covered) in all {
+            let garbage = covered.bytes + covered.deletes * MARKER_BYTES;
+            let span = Span { hi: prefix_end(&index), lo: index };
+            if garbage >= least && garbage >= self.backend.engine().compacted_with(&span)? / WORTH_PART {
+                due.push(span);
+            }
+        }
+        Ok(due)
+    }
+
+    /// As `forget_before`, and in its order.
+    async fn forget_btree_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
+        let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
+        let marks =
+            self.backend.engine().ranges()?.into_iter().flat_map(|(range, state)| [range.0, state.applied]);
+        let row: Vec<u8> = std::iter::once(safe.0).chain(marks).flat_map(u64::to_be_bytes).collect();
+        let mut pipeline = Pipeline::new(self.clone());
+        pipeline.send(record(SAFE_POINT, &row)).await?;
+        pipeline.drain().await?;
+        self.backend.engine().set_btree_safe_point(safe);
+        Ok(())
+    }
+
+    pub(super) fn restore_btree_safe_point(&self) -> Result<()> {
+        let snapshot = self.backend.snapshot();
+        let (safe, marks) = stored(&snapshot, SAFE_POINT)?;
+        self.btree_gc.floor.fetch_max(safe.0, SeqCst);
+        for [range, applied] in marks.as_chunks::<2>().0 {
+            if snapshot.state(RangeId(*range))?.is_none_or(|state| state.applied < *applied) {
+                return Ok(());
+            }
+        }
+        self.backend.engine().set_btree_safe_point(safe);
+        Ok(())
+    }
+}
