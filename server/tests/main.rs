@@ -1,5 +1,6 @@
 //! Tests with a running server, one program: it is linked once.
 
+mod btree;
 mod columnar;
 mod copy;
 mod databases;

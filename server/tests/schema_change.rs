@@ -128,6 +128,31 @@ async fn a_column_changes_its_type_while_others_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_table_changes_its_store_while_others_write() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    client.batch_execute("create table t (id int primary key, v text unique)").await.unwrap();
+    let changes = ["alter table t set access method btree", "alter table t set access method heap"];
+    for (change, method) in changes.into_iter().zip(["btree", "heap"]) {
+        let rows_before = "truncate t; insert into t select i, i::text from generate_series(1, 4) i";
+        client.batch_execute(rows_before).await.unwrap();
+        let change = Change::begin(&server, change).await;
+        let others =
+            "insert into t values (7, '7'); update t set v = '10' where id = 1; delete from t where id = 2;
+                      update t set id = 30 where id = 3";
+        client.batch_execute(others).await.unwrap();
+        assert_eq!(change.end().await, None);
+        assert_eq!(rows(&client).await, "-1:text:-1 1:text:10 4:text:4 7:text:7 30:text:3");
+        assert_eq!(one(&client, "select id::text from t where v = '3'").await, "30");
+        let shown = "select amname::text from pg_class c join pg_am a on a.oid = relam where relname = 't'";
+        assert_eq!(one(&client, shown).await, method);
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nothing_else_changes_a_table_whose_column_does() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;

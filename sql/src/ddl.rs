@@ -8,6 +8,7 @@
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
 //! - `hint`: what is said about storage and replicas, and changes no answer; `logged` is of that kind.
+//! - `method`: the store that a table lies in.
 //! - `dependency`: what stands and falls with what; `drop` follows it.
 //! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
@@ -48,6 +49,7 @@ mod inherit;
 mod large_object;
 mod like;
 mod logged;
+mod method;
 mod migrate;
 mod names;
 mod online;

@@ -177,7 +177,9 @@ impl SqlNode {
     /// A fresh OID, never used before on any node.
     pub async fn next_oid(&self) -> Result<Oid> {
         let value = self.oids.next(&self.db).await?;
-        u32::try_from(value).map(Oid).map_err(|_| SqlError::internal("object identifiers are used up"))
+        // Storage ids are made of them, and tell the store by the next bit.
+        let oid = u32::try_from(value).ok().filter(|oid| u64::from(*oid) < storage::key::BTREE_SIDS);
+        oid.map(Oid).ok_or_else(|| SqlError::internal("object identifiers are used up"))
     }
 
     /// Takes a row of another cluster's counters: the OIDs and row ids that it has given are not given here from now on.

@@ -56,6 +56,23 @@ pub(super) async fn archived(client: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn tables_of_both_stores_come_back() {
+    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let client = server.client().await;
+    let tables =
+        "CREATE TABLE jobs USING btree AS SELECT generate_series(1, 100) n; CREATE TABLE done (n int)";
+    client.batch_execute(tables).await.unwrap();
+    schedule(&client, &desk.path("backups")).await;
+    let work = "WITH taken AS (DELETE FROM jobs WHERE n <= 10 RETURNING n) INSERT INTO done TABLE taken";
+    client.batch_execute(work).await.unwrap();
+    archived(&client).await;
+    server.kill();
+    let both = "SELECT concat_ws(' ', (SELECT sum(n) FROM jobs), (SELECT sum(n) FROM done), amname)
+                FROM pg_class c JOIN pg_am a ON a.oid = relam WHERE relname = 'jobs'";
+    assert_eq!(desk.restored("newest", &[], both).await, "4995 55 btree");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() {
     let ((server, _dir), desk) = (Server::insecure(), Desk::new());
     let client = server.client().await;

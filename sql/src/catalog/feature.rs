@@ -10,7 +10,7 @@ use super::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::registry::RangeRow;
 use crate::types::TypeRef;
-use crate::words::{Fires, TriggerEvent};
+use crate::words::{Fires, TableMethod, TriggerEvent};
 use std::sync::Arc;
 
 /// Something in a record that a reader must not pass over.
@@ -150,6 +150,11 @@ pub const FEATURES: &[Feature] = &[
                 || !view.triggers.is_empty()
                 || view.columns.iter().any(|column| column.default.is_some())
         },
+    },
+    Feature {
+        // Their rows would be looked for in the LSM.
+        name: "btree-tables",
+        is_in: |object, _| table_of(object).is_some_and(|table| table.method() == TableMethod::Btree),
     },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,

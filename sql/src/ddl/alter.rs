@@ -6,7 +6,7 @@ use super::hint::{reset_options, set_options};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
     change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, logged,
-    owner, partition, rename, retype, role, sequence, table, trigger, typed, view,
+    method, owner, partition, rename, retype, role, sequence, table, trigger, typed, view,
 };
 use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
@@ -58,6 +58,7 @@ pub(super) async fn relation(
             match action {
                 AlterAction::ValidateConstraint(_)
                 | AlterAction::SetType { .. }
+                | AlterAction::SetAccessMethod(_)
                 | AlterAction::Attach { .. }
                 | AlterAction::Detach { how: Detaching::Concurrently | Detaching::Finalize, .. } => {
                     change::exclude_definitions(cx, &table).await?;
@@ -210,6 +211,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         }
         AlterAction::Detach { table: child, how } => return partition::detach(cx, &table, child, *how).await,
         AlterAction::Logged(on) => return logged::table(cx, table, *on).await,
+        AlterAction::SetAccessMethod(to) => return method::set(cx, oid, *to).await,
         AlterAction::ReplicaIdentity { identity, index } => {
             return hint::identify(cx, table, *identity, index.as_ref().map(fold)).await;
         }

@@ -46,7 +46,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         options: create.options.clone(),
         on_commit: create.on_commit,
         materialized: create.materialized.then_some(MaterializedView { query: stored, populated }),
-        ..new_table(cx, schema, name, persistence).await?
+        ..new_table(cx, schema, name, persistence, create.using).await?
     };
     set_layout(&mut table);
     let oid = table.oid;

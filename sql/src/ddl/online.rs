@@ -1,13 +1,15 @@
 //! What goes on beside the table's readers and writers when its transaction is over. CREATE INDEX and REINDEX add the
-//! index as one that takes writes and answers no reads, and the job that fills it.
+//! index as one that takes writes and answers no reads, and the job that fills it. ALTER TABLE adds a successor.
 
 use super::change;
 use super::index::NewIndex;
 use super::names::made_up;
 use super::rewrite::codec;
-use crate::catalog::{Descriptor, IndexDescriptor, IndexState, Persistence, TableDescriptor};
+use crate::catalog::{
+    Descriptor, IndexDescriptor, IndexState, Persistence, SuccessorDescriptor, TableDescriptor,
+};
 use crate::exec::access::{ExecContext, Steps, TableReader};
-use crate::shared::JobRecord;
+use crate::shared::{JobKind, JobRecord};
 use crate::{Oid, Result};
 
 /// Blocks of a table that is read at once while its writers wait: some milliseconds.
@@ -33,6 +35,15 @@ pub(super) fn may_take_steps(cx: &ExecContext<'_>, table: &TableDescriptor) -> b
     !matches!(cx.txn.steps, Steps::One)
         && table.partitioned.is_none()
         && table.persistence != Persistence::Temporary
+}
+
+/// Whether the table's writers could keep a successor: it stands alone, and no key of it is checked later or against other rows.
+pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool {
+    let catalog = cx.txn.catalog().snapshot();
+    may_take_steps(cx, table)
+        && table.parents().next().is_none()
+        && !catalog.heads_family(table)
+        && catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable())
 }
 
 /// Whether it is worth a job not to keep others waiting: a short table that nobody is writing is done sooner in one
@@ -98,6 +109,16 @@ async fn begin(
     };
     change::create(cx, Descriptor::Index(index)).await?;
     start(cx, table, JobRecord { id: oid, ..job })
+}
+
+/// Begins to fill the successor of a table.
+pub(super) async fn succeed(cx: &mut ExecContext<'_>, mut successor: SuccessorDescriptor) -> Result<()> {
+    successor.oid = cx.node.next_oid().await?;
+    successor.table.storage_id = super::table::fresh_storage(cx, &successor.table).await?;
+    let (id, table) = (successor.oid, successor.table.clone());
+    change::create(cx, Descriptor::Successor(successor)).await?;
+    let command = "ALTER TABLE".to_owned();
+    start(cx, &table, JobRecord { id, command, kind: JobKind::Successor, ..JobRecord::default() })
 }
 
 /// Leaves a job to be done after the transaction's commit.

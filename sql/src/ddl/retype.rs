@@ -19,7 +19,6 @@ use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
 use crate::parse::definition::{AlterAction, SequenceOption};
 use crate::plan::ColumnSource;
-use crate::shared::{JobKind, JobRecord};
 use crate::table::Successor;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -150,11 +149,11 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
         && online::is_busy(cx, &old.table).await?
     {
-        let (column, value, merges) = (*at as i16 + 1, text.clone(), !is_wider);
+        let (column, value, merges) = (Some(*at as i16 + 1), text.clone(), !is_wider);
         let successor = SuccessorDescriptor { oid: Oid::NONE, table, column, value, merges };
         // An expression that needs the session's search path means nothing to the writers of others: it is done at once.
         if Successor::new(&successor, &old.table, cx.txn.catalog().snapshot()).is_ok() {
-            return begin(cx, successor).await.map(|()| vec![]);
+            return online::succeed(cx, successor).await.map(|()| vec![]);
         }
         table = successor.table;
     }
@@ -226,16 +225,6 @@ async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Re
     Ok(())
 }
 
-/// Begins to fill the successor of a table.
-async fn begin(cx: &mut ExecContext<'_>, mut successor: SuccessorDescriptor) -> Result<()> {
-    successor.oid = cx.node.next_oid().await?;
-    successor.table.storage_id = super::table::fresh_storage(cx, &successor.table).await?;
-    let (id, table) = (successor.oid, successor.table.clone());
-    change::create(cx, Descriptor::Successor(successor)).await?;
-    let command = "ALTER TABLE".to_owned();
-    online::start(cx, &table, JobRecord { id, command, kind: JobKind::Successor, ..JobRecord::default() })
-}
-
 /// Whether the table's writers can keep its successor: a row's next version depends on that row alone, whoever writes
 /// it, and nothing but the row's own keys has to be looked at again.
 fn may_succeed(
@@ -246,16 +235,9 @@ fn may_succeed(
     is_wider: bool,
 ) -> bool {
     let catalog = cx.txn.catalog().snapshot();
-    let is_plain =
-        catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable());
     let is_bound = table.columns[at].identity.is_some()
         || !foreign_key::over(catalog, table.oid, at as i16 + 1).is_empty();
-    online::may_take_steps(cx, table)
-        && table.parents().next().is_none()
-        && !catalog.heads_family(table)
-        && is_plain
-        && (is_wider || !is_bound)
-        && !crate::bind::may_change(expr)
+    online::may_succeed(cx, table) && (is_wider || !is_bound) && !crate::bind::may_change(expr)
 }
 
 /// Whether each value stays the same number.

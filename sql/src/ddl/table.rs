@@ -2,15 +2,15 @@
 
 use super::column::{Definition, settle_generated};
 use super::inherit::{self, Heritage};
-use super::{change, check, constraint, index, like, partition, temporary, typed};
+use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::parse::definition::{CreateTable, TableElement, TableOrigin};
 use crate::parse::lexer::offset_of;
 use crate::table::Partitions;
+use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, TableConstraint};
-use storage::key::UNLOGGED_SIDS;
 
 pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Result<()> {
     let at = create.name.0.first().and_then(|part| offset_of(part.as_ident()?.span));
@@ -133,7 +133,9 @@ async fn begin(
     if create.on_commit.is_some() && !is_temporary {
         return refused("ON COMMIT can only be used on temporary tables");
     }
-    let table = new_table(cx, schema, name, persistence(is_temporary, create.unlogged)).await?;
+    // A partitioned table has no rows to keep anywhere.
+    let using = if create.partition_by.is_some() { Some(TableMethod::Heap) } else { create.using };
+    let table = new_table(cx, schema, name, persistence(is_temporary, create.unlogged), using).await?;
     Ok(TableDescriptor {
         options: create.options.clone(),
         on_commit: create.on_commit.unwrap_or_default(),
@@ -147,7 +149,9 @@ pub(super) async fn new_table(
     schema: Oid,
     name: String,
     persistence: Persistence,
+    using: Option<TableMethod>,
 ) -> Result<TableDescriptor> {
+    let method = method::of_new(cx, using, persistence)?;
     let oid = cx.node.next_oid().await?;
     Ok(TableDescriptor {
         oid,
@@ -155,24 +159,16 @@ pub(super) async fn new_table(
         name,
         schema,
         owner: cx.info.role,
-        storage_id: storage_id(oid, persistence),
+        storage_id: TableDescriptor::storage_for(oid, persistence, method),
         persistence,
         next_index_number: 1,
         ..Default::default()
     })
 }
 
-/// Where the rows of a table lie, by a new OID.
-fn storage_id(oid: Oid, persistence: Persistence) -> u64 {
-    match persistence {
-        Persistence::Temporary => UNLOGGED_SIDS + u64::from(oid.0),
-        Persistence::Permanent | Persistence::Unlogged => u64::from(oid.0),
-    }
-}
-
-/// A place for new rows of a table.
+/// A place for new rows of a table, in the store that it lies in.
 pub(super) async fn fresh_storage(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<u64> {
-    Ok(storage_id(cx.node.next_oid().await?, table.persistence))
+    Ok(TableDescriptor::storage_for(cx.node.next_oid().await?, table.persistence, table.method()))
 }
 
 /// Storage parameters. `fillfactor` and the autovacuum family steer PostgreSQL's heap: they are kept

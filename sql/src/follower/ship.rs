@@ -2,6 +2,7 @@
 
 use super::request::{Context, Request, Snapshot, Transaction, VERSION};
 use super::wire::{self, Inbox, broken};
+use crate::catalog::TableDescriptor;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
@@ -10,11 +11,13 @@ use crate::parse::Statement;
 use crate::plan::Plan;
 use crate::settings::Named;
 use crate::types::Datum;
+use crate::words::TableMethod;
 use crate::{Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::Ts;
 use tokio::time::{Instant, timeout};
 use txn::ReadView;
 
@@ -42,6 +45,8 @@ pub struct Shipped {
     inbox: Inbox,
     /// Keeps the versions that the follower reads.
     snapshot: ReadView,
+    /// The store, of those that it reads, that keeps its history for the shortest time.
+    method: TableMethod,
     /// Where the statement begins in its query string.
     offset: usize,
     width: usize,
@@ -59,7 +64,8 @@ enum InHand {
 
 /// Sends a query to a follower and waits for the beginning of its answer. `None`: no follower can, and nothing has happened.
 pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Shipped>> {
-    let Some((snapshot, fenced)) = fence(&shipment, cx).await? else { return Ok(None) };
+    let method = method_of(shipment.plan);
+    let Some((snapshot, fenced)) = fence(&shipment, method, cx).await? else { return Ok(None) };
     let (node, offset) = (cx.node, shipment.statement.range.start);
     let (params, request) = (shipment.params, request(shipment, &fenced, cx));
     let Ok(message) = request.message(params) else { return Ok(None) };
@@ -69,6 +75,7 @@ pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Re
         line: Some(line),
         inbox: Inbox::default(),
         snapshot,
+        method,
         offset,
         width: request.columns.len(),
         in_hand: InHand::Complete,
@@ -85,11 +92,30 @@ pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Re
     }
 }
 
+/// `Btree` if any table of a query is in it. One that travels calls no function that could read others.
+fn method_of(plan: &Plan) -> TableMethod {
+    let is_btree = |table: &TableDescriptor| table.method() == TableMethod::Btree;
+    let reads_one =
+        plan.locks.tables.iter().any(|used| plan.catalog.family(used.table).into_iter().any(is_btree));
+    if reads_one { TableMethod::Btree } else { TableMethod::Heap }
+}
+
+fn safe_point(node: &SqlNode, method: TableMethod) -> Ts {
+    match method {
+        TableMethod::Heap => node.db.gc_safe_point(),
+        TableMethod::Btree => node.db.btree_safe_point(),
+    }
+}
+
 /// The snapshot to read at, pinned, and its fence.
-async fn fence(shipment: &Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<(ReadView, Arc<Fenced>)>> {
+async fn fence(
+    shipment: &Shipment<'_>,
+    method: TableMethod,
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<(ReadView, Arc<Fenced>)>> {
     let node = cx.node;
     let recent = shipment.staleness.and_then(|age| node.followers.fence_within(age));
-    let oldest = shipment.plan.catalog.version.max(node.db.gc_safe_point());
+    let oldest = shipment.plan.catalog.version.max(safe_point(node, method));
     if let Some(recent) = recent.filter(|recent| recent.fence.ts >= oldest) {
         return Ok(Some((node.db.view(recent.fence.ts).pinned(), recent)));
     }
@@ -155,7 +181,7 @@ impl Shipped {
             }
         };
         // The pin may have come too late. The safe point rises here before any follower loses a version.
-        if self.snapshot.ts() < node.db.gc_safe_point() {
+        if self.snapshot.ts() < safe_point(node, self.method) {
             return Err(txn_error(txn::Error::SnapshotTooOld));
         }
         if let Some(line) = self.line.take_if(|_| !matches!(self.in_hand, InHand::Rows { .. })) {

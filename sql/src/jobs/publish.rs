@@ -131,7 +131,7 @@ impl<'a> End<'a> {
             return Ok(false);
         };
         self.abandon(&storage_of(&old));
-        let column = successor.table.column(successor.column);
+        let column = successor.column.and_then(|number| successor.table.column(number));
         if let Some(column) = column.filter(|column| column.identity.is_some())
             && let Some(sequence) = self.sequence_of(column.number).await?
         {

@@ -16,7 +16,7 @@ use crate::types::Datum;
 use crate::words::ReplicaIdentity;
 use crate::{Oid, Result};
 
-/// The table access method that PostgreSQL names `heap`: rows by key, whatever the engine.
+/// The table access method that PostgreSQL names `heap`: here rows by key, in the LSM.
 const HEAP: Oid = Oid(2);
 pub(super) const BTREE: Oid = Oid(403);
 /// `pg_class` itself.
@@ -211,7 +211,12 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
         Descriptor::Table(t) => Class {
             row_type: derived::row_type(t.oid),
             owner: t.owner,
-            method: if t.partitioned.is_some() { Oid::NONE } else { HEAP },
+            method: match t.method() {
+                _ if t.partitioned.is_some() => Oid::NONE,
+                crate::words::TableMethod::Heap => HEAP,
+                // Names in `pg_am` are unique, so tables and indexes share the row.
+                crate::words::TableMethod::Btree => BTREE,
+            },
             file: file_of(catalog, descriptor),
             has_index: catalog.indexes_of(t.oid).next().is_some(),
             persistence: persistence(t),
@@ -288,8 +293,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
 /// `relfilenode`: another one whenever a relation is stored anew; none where nothing is stored.
 pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
     match relation {
-        // The OID that the storage was made for.
-        Descriptor::Table(table) if table.partitioned.is_none() => Oid(table.storage_id as u32),
+        Descriptor::Table(table) if table.partitioned.is_none() => table.storage_oid(),
         Descriptor::Index(index) if catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) => {
             // One that was built beside writers has an OID for its number.
             match index.number {

@@ -13,7 +13,7 @@ const ONLY: [(&str, &[&str]); 8] = [
     ("array_nulls", &["on"]),
     ("default_tablespace", &["", "pg_default"]),
     ("temp_tablespaces", &["", "pg_default"]),
-    ("default_table_access_method", &["heap", "lsm"]),
+    ("default_table_access_method", &["heap", "lsm", "btree"]),
     ("lc_monetary", &["C", "POSIX"]),
     ("lc_numeric", &["C", "POSIX"]),
     ("lc_time", &["C", "POSIX"]),

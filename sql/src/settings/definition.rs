@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
 /// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
-const ACTING: [&str; 46] = [
+const ACTING: [&str; 47] = [
     "application_name",
     "bytea_output",
     "client_connection_check_interval",
@@ -39,6 +39,7 @@ const ACTING: [&str; 46] = [
     "client_min_messages",
     "DateStyle",
     "deadlock_timeout",
+    "default_table_access_method",
     "default_text_search_config",
     "default_transaction_deferrable",
     "default_transaction_isolation",

@@ -71,7 +71,8 @@ impl CopyForm {
         let segment_rows = rows.unwrap_or(USUAL_SEGMENT_ROWS);
         let shape =
             hash((segment_rows, codec.live_columns().iter().map(|at| columns[*at]).collect::<Vec<_>>()));
-        let can_have_one = !storage::key::is_unlogged(codec.prefix());
+        let can_have_one =
+            !storage::key::is_unlogged(codec.prefix()) && !storage::engine::is_in_btree(codec.prefix());
         let mode = if can_have_one { Columnar::of(&codec.table) } else { Columnar::Off };
         CopyForm { mode, segment_rows, columns, shape }
     }

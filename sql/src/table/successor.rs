@@ -24,12 +24,37 @@ const REFUSALS: u32 = u32::MAX;
 pub(crate) struct Successor {
     /// The table as it will be.
     next: Arc<TableCodec>,
+    /// `None`: the rows stay as they are.
+    change: Option<Change>,
+}
+
+/// New values for one column.
+#[derive(Debug)]
+struct Change {
     column: usize,
     /// Its value, over a row as it is.
     value: Compiled,
     /// What the next row must not fail, and how that is said.
     checks: Vec<(Compiled, SqlError)>,
     merges: bool,
+}
+
+impl Change {
+    fn new(
+        successor: &SuccessorDescriptor,
+        column: usize,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<Change> {
+        let (next, condition) = (&successor.table, Some(TypeRef::of(Oid::BOOL)));
+        let checks = next.checks.iter().filter(|check| !check.not_valid).map(|check| {
+            let compiled = IndexExpr::new(&check.expr, condition, next, catalog)?.into_compiled();
+            Ok((compiled, check_violated(catalog, next, check)))
+        });
+        let value = IndexExpr::new(&successor.value, Some(next.columns[column].ty), table, catalog)?;
+        let checks = checks.collect::<Result<_>>()?;
+        Ok(Change { column, value: value.into_compiled(), checks, merges: successor.merges })
+    }
 }
 
 /// One of the things that are kept of each next row: itself, or an entry of one of its indexes.
@@ -47,19 +72,10 @@ impl Successor {
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<Arc<Successor>> {
-        let (next, column) = (&successor.table, position(successor.column));
-        let condition = Some(TypeRef::of(Oid::BOOL));
-        let checks = next.checks.iter().filter(|check| !check.not_valid).map(|check| {
-            let compiled = IndexExpr::new(&check.expr, condition, next, catalog)?.into_compiled();
-            Ok((compiled, check_violated(catalog, next, check)))
-        });
-        let value = IndexExpr::new(&successor.value, Some(next.columns[column].ty), table, catalog)?;
+        let change = successor.column.map(|number| Change::new(successor, position(number), table, catalog));
         Ok(Arc::new(Successor {
-            checks: checks.collect::<Result<_>>()?,
-            next: TableCodec::new(next, catalog)?,
-            column,
-            value: value.into_compiled(),
-            merges: successor.merges,
+            change: change.transpose()?,
+            next: TableCodec::new(&successor.table, catalog)?,
         }))
     }
 
@@ -112,17 +128,19 @@ impl Successor {
     /// Whether keys over these columns (`None`: perhaps over all) could meet that differ in the table as it is. Where
     /// they cannot, the table's own keys keep them apart.
     fn may_meet(&self, mut columns: impl Iterator<Item = Option<usize>>) -> bool {
-        self.merges && columns.any(|column| column.is_none_or(|column| column == self.column))
+        let Some(change) = &self.change else { return false };
+        change.merges && columns.any(|column| column.is_none_or(|column| column == change.column))
     }
 
     /// The next version of a row; the error if there can be none.
     pub(crate) fn row(&self, values: &[Datum], eval: &EvalContext<'_>) -> Result<Vec<Datum>> {
         let mut next = values.to_vec();
-        next[self.column] = self.value.eval(eval, values)?;
-        if next[self.column].is_null() && self.next.table.columns[self.column].not_null {
-            return Err(contains_nulls(&self.next.table, self.column));
+        let Some(Change { column, value, checks, .. }) = &self.change else { return Ok(next) };
+        next[*column] = value.eval(eval, values)?;
+        if next[*column].is_null() && self.next.table.columns[*column].not_null {
+            return Err(contains_nulls(&self.next.table, *column));
         }
-        for (check, violated) in &self.checks {
+        for (check, violated) in checks {
             if let Datum::Bool(false) = check.eval(eval, &next)? {
                 return Err(violated.clone());
             }

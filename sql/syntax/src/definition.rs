@@ -279,6 +279,7 @@ pub struct CreateTableAs {
     pub unlogged: bool,
     pub materialized: bool,
     pub columns: Vec<Ident>,
+    pub using: Option<crate::words::TableMethod>,
     pub options: Vec<(String, String)>,
     pub on_commit: crate::words::OnCommit,
     pub query: Box<Statement>,
@@ -442,6 +443,7 @@ pub enum AlterAction {
     },
     /// SET LOGGED; `false`: SET UNLOGGED.
     Logged(bool),
+    SetAccessMethod(crate::words::TableMethod),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
     /// SET STATISTICS of a column of an index, by its place from 1.

@@ -6,6 +6,7 @@ mod privileges;
 pub use privileges::{ObjectKind, Privileges};
 
 use serde::{Deserialize, Serialize};
+use sql_types::{Result, SqlError, SqlState};
 use txn::LockMode;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +15,28 @@ pub enum OnCommit {
     PreserveRows,
     DeleteRows,
     Drop,
+}
+
+/// A table's access method: the store that it lies in, with its indexes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableMethod {
+    /// The LSM, under the name that PostgreSQL's clients expect.
+    Heap,
+    Btree,
+}
+
+impl TableMethod {
+    pub fn named(name: &str) -> Result<TableMethod> {
+        let (code, fault) = match name {
+            "heap" | "lsm" => return Ok(TableMethod::Heap),
+            "btree" => return Ok(TableMethod::Btree),
+            "brin" | "gin" | "gist" | "hash" | "spgist" => {
+                (SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "is not of type TABLE")
+            }
+            _ => (SqlState::UNDEFINED_OBJECT, "does not exist"),
+        };
+        Err(SqlError::new(code, format!("access method \"{name}\" {fault}")))
+    }
 }
 
 /// What tells a replica which row was changed: kept and shown. An index says itself that it is meant.

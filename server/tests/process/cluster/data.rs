@@ -96,6 +96,24 @@ async fn followers_reach_the_leaders_position_and_a_moment_outlasts_a_failover()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_table_in_the_btree_reaches_new_nodes_and_splits() {
+    let mut nodes = Nodes::new(SMALL_RANGES);
+    nodes.start(1);
+    nodes.value(1, "CREATE TABLE t (k int PRIMARY KEY, v int, pad text) USING btree").await;
+    nodes.value(1, &LOAD.replace("60000", "8000")).await;
+    comes("a split", async || (metric(&nodes.running[&1], "phantomdb_ranges ") > 2.0).then_some(())).await;
+    nodes.start(2);
+    nodes.start(3);
+    nodes.have_voters(&[1, 2, 3]).await;
+    nodes.value(2, "UPDATE t SET v = -v WHERE k % 100 = 1; DELETE FROM t WHERE k % 8 = 0").await;
+    let (digest, leader) = (nodes.value(2, DIGEST).await, nodes.leader().await);
+    assert!(digest.starts_with("7000"));
+    assert!(nodes.running.values().any(|node| metric(node, "phantomdb_snapshots_installed_total ") > 0.0));
+    nodes.kill(leader);
+    assert_eq!(nodes.value(leader % 3 + 1, DIGEST).await, digest);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_follower_gives_the_rows_of_copy() {
     let nodes = Nodes::three(INSECURE).await;
     let client = nodes.client(1).await;

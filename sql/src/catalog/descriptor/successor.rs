@@ -11,8 +11,8 @@ pub struct SuccessorDescriptor {
     pub oid: Oid,
     /// The same table, with storage of its own.
     pub table: TableDescriptor,
-    /// The column whose values change.
-    pub column: i16,
+    /// The column whose values change. `None`: the rows go to another store as they are.
+    pub column: Option<i16>,
     /// SQL text of its new value, over a row as it is.
     pub value: String,
     /// Whether two values that differ may become the same.

@@ -5,8 +5,9 @@ use super::{
     Trigger, ViewDescriptor,
 };
 use crate::Oid;
-use crate::words::{OnCommit, ReplicaIdentity};
+use crate::words::{OnCommit, ReplicaIdentity, TableMethod};
 use serde::{Deserialize, Serialize};
+use storage::key::{BTREE_SIDS, UNLOGGED_SIDS};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TableDescriptor {
@@ -15,7 +16,7 @@ pub struct TableDescriptor {
     pub name: String,
     pub schema: Oid,
     pub owner: Oid,
-    /// Identity of the stored data (PostgreSQL's relfilenode): TRUNCATE takes a new one.
+    /// Identity of the stored data (PostgreSQL's relfilenode): TRUNCATE takes a new one. See `storage_for`.
     pub storage_id: u64,
     pub persistence: Persistence,
     /// All columns ever, by number; dropped ones stay as holes.
@@ -66,6 +67,26 @@ pub struct TableDescriptor {
 }
 
 impl TableDescriptor {
+    /// The storage id that is made of an OID. It tells the store, and whether a log holds the rows.
+    pub fn storage_for(oid: Oid, persistence: Persistence, method: TableMethod) -> u64 {
+        let first = match (persistence, method) {
+            (Persistence::Temporary, _) => UNLOGGED_SIDS,
+            (_, TableMethod::Btree) => BTREE_SIDS,
+            (_, TableMethod::Heap) => 0,
+        };
+        first + u64::from(oid.0)
+    }
+
+    /// The OID that its storage id was made of.
+    pub fn storage_oid(&self) -> Oid {
+        Oid((self.storage_id % BTREE_SIDS) as u32)
+    }
+
+    pub fn method(&self) -> TableMethod {
+        let is_btree = (BTREE_SIDS..UNLOGGED_SIDS).contains(&self.storage_id);
+        if is_btree { TableMethod::Btree } else { TableMethod::Heap }
+    }
+
     /// Live columns in order.
     pub fn live_columns(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().filter(|c| !c.dropped)

@@ -169,6 +169,9 @@ fn table_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
         }
         Some("set") if c.take(&["set", "logged"]) => Ok(AlterAction::Logged(true)),
         Some("set") if c.take(&["set", "unlogged"]) => Ok(AlterAction::Logged(false)),
+        Some("set") if c.take(&["set", "access", "method"]) => {
+            crate::words::TableMethod::named(&c.name()?).map(AlterAction::SetAccessMethod)
+        }
         Some("inherit") if c.take(&["inherit"]) => Ok(AlterAction::Inherit(c.object_name()?)),
         Some("no") if c.take(&["no", "inherit"]) => Ok(AlterAction::NoInherit(c.object_name()?)),
         Some("set") if c.word_at(1) == Some("tablespace") => {

@@ -218,9 +218,7 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let name = c.object_name()?;
     let columns = column_names(c)?;
-    if c.take(&["using"]) && c.label()? != "heap" {
-        return Err(sql_types::SqlError::not_built("CREATE TABLE AS ... USING"));
-    }
+    let using = if c.take(&["using"]) { Some(crate::words::TableMethod::named(&c.label()?)?) } else { None };
     let options = if c.take(&["with"]) { options(c)? } else { vec![] };
     let on_commit = on_commit(c)?;
     if c.take(&["tablespace"]) {
@@ -252,6 +250,7 @@ fn table_as(c: &mut Cursor<'_>) -> Result<CreateTableAs> {
         unlogged: false,
         materialized: false,
         columns,
+        using,
         options,
         on_commit,
         query,
@@ -306,6 +305,7 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
         unlogged,
         materialized: false,
         columns: vec![],
+        using: None,
         options: vec![],
         on_commit: OnCommit::PreserveRows,
         query: Box::new(statement(c.text, tokens, c.end)?),

@@ -6,7 +6,7 @@ use crate::cursor::Cursor;
 use crate::place::check_tablespace;
 use crate::rewrite::rewritten;
 use crate::shape::check_shape;
-use crate::words::OnCommit;
+use crate::words::{OnCommit, TableMethod};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOptionDef, DataType, ObjectName, TableConstraint};
 use sqlparser::tokenizer::Token;
@@ -20,6 +20,7 @@ pub struct CreateTable {
     pub origin: TableOrigin,
     pub elements: Vec<TableElement>,
     pub partition_by: Option<PartitionBy>,
+    pub using: Option<TableMethod>,
     pub options: Vec<(String, String)>,
     pub on_commit: Option<OnCommit>,
 }
@@ -99,9 +100,8 @@ fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
         (TableOrigin::Inherits(parents), elements)
     };
     let partition_by = partition_by(c)?;
-    if c.take(&["using"]) {
-        access_method(&c.name()?, partition_by.is_some())?;
-    }
+    let using =
+        if c.take(&["using"]) { Some(access_method(&c.name()?, partition_by.is_some())?) } else { None };
     let options = parameters(c)?;
     let on_commit = if c.word() == Some("on") { Some(create::on_commit(c)?) } else { None };
     if c.take(&["tablespace"]) {
@@ -116,21 +116,18 @@ fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {
         origin,
         elements,
         partition_by,
+        using,
         options,
         on_commit,
     })
 }
 
-fn access_method(name: &str, is_partitioned: bool) -> Result<()> {
+fn access_method(name: &str, is_partitioned: bool) -> Result<TableMethod> {
     if is_partitioned {
         let message = "specifying a table access method is not supported on a partitioned table";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    if name != "heap" {
-        let message = format!("access method \"{name}\" does not exist");
-        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-    }
-    Ok(())
+    TableMethod::named(name)
 }
 
 /// `[WITH (…) | WITHOUT OIDS]`.

@@ -1,0 +1,56 @@
+//! Which store a table lies in: USING, `default_table_access_method` and SET ACCESS METHOD. The storage id says it, so the
+//! table's indexes lie there too, and new storage stays there.
+
+use super::{change, index, online, rewrite};
+use crate::catalog::{Persistence, SuccessorDescriptor, TableDescriptor};
+use crate::exec::access::ExecContext;
+use crate::words::TableMethod;
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// That of a new table which has rows of its own. The setting is not for temporary ones.
+pub(super) fn of_new(
+    cx: &ExecContext<'_>,
+    using: Option<TableMethod>,
+    persistence: Persistence,
+) -> Result<TableMethod> {
+    match using {
+        Some(method) => refuse_temporary(method, persistence).map(|()| method),
+        None if persistence == Persistence::Temporary => Ok(TableMethod::Heap),
+        None => {
+            let default = cx.info.settings.get("default_table_access_method");
+            default.map_or(Ok(TableMethod::Heap), |name| TableMethod::named(name))
+        }
+    }
+}
+
+/// SET ACCESS METHOD. A long table, or one that somebody is writing, gets a successor, which a job fills beside its readers
+/// and writers. Otherwise the rows are written anew at once.
+pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod) -> Result<()> {
+    let mut table = index::current(cx, oid)?;
+    if table.partitioned.is_some() {
+        let message = "cannot change access method of a partitioned table";
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    }
+    refuse_temporary(method, table.persistence)?;
+    change::refuse_succeeded(cx, &table)?;
+    if table.method() == method {
+        return Ok(());
+    }
+    let old = rewrite::codec(cx, oid)?;
+    // Whichever way the rows go, their storage is taken in the store that this id names.
+    table.storage_id = TableDescriptor::storage_for(table.oid, table.persistence, method);
+    if online::may_succeed(cx, &old.table) && online::is_busy(cx, &old.table).await? {
+        return online::succeed(cx, SuccessorDescriptor { table, ..SuccessorDescriptor::default() }).await;
+    }
+    change::exclude_users(cx, &old.table).await?;
+    rewrite::rewrite_rows(cx, &old, table, &[]).await
+}
+
+fn refuse_temporary(method: TableMethod, persistence: Persistence) -> Result<()> {
+    if method == TableMethod::Btree && persistence == Persistence::Temporary {
+        let message = "temporary tables cannot use access method \"btree\"";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+            .with_hint("Leave out USING, or use an unlogged table."));
+    }
+    Ok(())
+}
