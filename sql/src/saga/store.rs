@@ -23,6 +23,10 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 use std::sync::Arc;
 
+/// The access method of the tables that say `USING queue` below: their rows change with every step, or come and go. Tables
+/// that a database has stay as they are.
+const QUEUE_METHOD: &str = "btree";
+
 const TABLES: [&str; 13] = [
     "CREATE TABLE pg_saga.definition (
         id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -33,7 +37,7 @@ const TABLES: [&str; 13] = [
         types text NOT NULL,
         is_current boolean NOT NULL,
         created timestamptz NOT NULL DEFAULT now(),
-        UNIQUE (name, version))",
+        UNIQUE (name, version)) USING heap",
     "CREATE TABLE pg_saga.saga (
         id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
         definition bigint NOT NULL,
@@ -50,7 +54,7 @@ const TABLES: [&str; 13] = [
         deadline timestamptz,
         started timestamptz NOT NULL,
         ended timestamptz,
-        UNIQUE (name, idempotency_key))",
+        UNIQUE (name, idempotency_key)) USING queue",
     "CREATE INDEX saga_next_run ON pg_saga.saga (next_run)",
     "CREATE INDEX saga_state ON pg_saga.saga (state)",
     "CREATE TABLE pg_saga.step (
@@ -67,15 +71,15 @@ const TABLES: [&str; 13] = [
         error text,
         request jsonb,
         result jsonb,
-        PRIMARY KEY (saga, step, compensates))",
-    "CREATE TABLE pg_saga.lock (key text PRIMARY KEY, saga bigint NOT NULL)",
+        PRIMARY KEY (saga, step, compensates)) USING heap",
+    "CREATE TABLE pg_saga.lock (key text PRIMARY KEY, saga bigint NOT NULL) USING queue",
     "CREATE INDEX lock_saga ON pg_saga.lock (saga)",
     "CREATE TABLE pg_saga.audit (
         saga bigint NOT NULL,
         at timestamptz NOT NULL,
         role text NOT NULL,
         action text NOT NULL,
-        reason text NOT NULL)",
+        reason text NOT NULL) USING heap",
     "CREATE VIEW pg_saga.sagas AS
         SELECT s.id, s.name, d.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
             (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
@@ -104,7 +108,8 @@ pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
     })?;
     let plans = Plans::default();
     for text in TABLES {
-        run_inner(&plans, &Piece::from(text), ParamTypes::default(), vec![], cx).await?;
+        let text = text.replace("USING queue", &format!("USING {QUEUE_METHOD}"));
+        run_inner(&plans, &Piece::from(&*text), ParamTypes::default(), vec![], cx).await?;
     }
     Ok(())
 }
