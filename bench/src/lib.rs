@@ -19,7 +19,7 @@
 //! - [`columnar`] compares the columnar path with the row path; `src/bin/columnar-diff.rs` runs it.
 //! - `src/bin/online-ddl.rs` builds indexes beside writers, `src/bin/ddl-speed.rs` times small definitions.
 //! - `src/bin/partitions.rs` times a table of many partitions, and PL/pgSQL in queries.
-//! - `src/bin/cliffs.rs` repeats work that leaves garbage behind.
+//! - `src/bin/cliffs.rs` repeats work that leaves garbage behind, or runs a [`queue`] at a steady rate.
 //! - `src/bin/with-server.rs` runs any command beside a fresh server or cluster.
 
 pub mod analytics;
@@ -34,6 +34,7 @@ pub mod launch;
 pub mod load;
 pub mod pgbench;
 pub mod powercut;
+pub mod queue;
 pub mod refusal;
 pub mod report;
 pub mod shim;

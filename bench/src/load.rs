@@ -73,6 +73,12 @@ pub fn setup(target: &Target, workers: usize) -> Result<(), WireError> {
     Ok(())
 }
 
+/// PhantomDB only, behind `setup`: a transfer writes both of its stores, and the large batches go to one after the other.
+pub fn use_both_stores(target: &Target, memory: &mut Memory) -> Result<(), WireError> {
+    memory.bulk.changes_store = true;
+    Wire::connect(target, ANSWER_LIMIT)?.simple("ALTER TABLE bank_ledger SET ACCESS METHOD btree").map(drop)
+}
+
 /// A load that runs until it is stopped or the server goes.
 pub struct Running<'scope> {
     stop: &'scope AtomicBool,

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use bench::launch::phantomdb::Phantomdb;
 use bench::launch::postgres::{Postgres, open_to_others, start_peer};
+use bench::queue::{Queue, TAKE};
 use clap::Parser;
 use sqllogic::wire::{Target, Wire, WireError};
 
@@ -15,8 +16,6 @@ use sqllogic::wire::{Target, Wire, WireError};
 const PATIENCE: Duration = Duration::from_secs(120);
 /// Jobs that the producer of a queue adds at once, and keeps there.
 const JOBS: u64 = 1_000;
-const TAKE: &str =
-    "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)";
 
 /// Work that leaves garbage behind, on two servers.
 #[derive(Parser)]
@@ -31,8 +30,17 @@ struct Options {
     #[arg(long, default_value_t = 10)]
     seconds: u64,
     /// Clients that take jobs from the queue.
-    #[arg(long, default_value_t = 4)]
-    workers: usize,
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..))]
+    workers: u32,
+    /// In place of all else: a queue at a steady rate for so many minutes, on PhantomDB alone.
+    #[arg(long, requires = "binary", value_parser = clap::value_parser!(u32).range(1..))]
+    queue_minutes: Option<u32>,
+    /// The access method of its table.
+    #[arg(long, default_value = "btree", value_parser = ["btree", "heap"])]
+    queue_method: String,
+    /// Its jobs a second.
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
+    queue_rate: u32,
     /// Only the work whose name has this in it.
     #[arg(long, default_value = "")]
     only: String,
@@ -119,6 +127,10 @@ fn main() -> ExitCode {
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     let place = tempfile::Builder::new().prefix("phantomdb-cliffs-").tempdir_in(&options.work_dir)?;
+    if let Some((binary, minutes)) = options.binary.as_ref().zip(options.queue_minutes) {
+        let server = start(binary, &place.path().join("phantomdb"), &[])?;
+        return steady_queue(&server.target, minutes, options);
+    }
     open_to_others(place.path())?;
     let programs = Postgres::find().ok_or("PostgreSQL 15 is not installed")?;
     let peer = |name: &str| start_peer(&programs, &place.path().join(name), "1GB");
@@ -148,6 +160,30 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
             )?;
         }
         report(queue, options.turns, |_, side| take_jobs(sides[side], options))?;
+    }
+    Ok(())
+}
+
+/// Each minute of a queue, and the speed of the last one against the first.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn steady_queue(target: &Target, minutes: u32, options: &Options) -> Result<(), Box<dyn std::error::Error>> {
+    let queue = Queue { target, rate: options.queue_rate, workers: options.workers };
+    queue.create(&options.queue_method)?;
+    println!(
+        "minute  jobs a second  speed (jobs a second waited)  of the first  median µs   p99 µs  table kB"
+    );
+    let mut first = None;
+    for number in 1..=minutes {
+        let minute = queue.minute()?;
+        println!(
+            "{number:>6} {:>14.0} {:>29.0} {:>13.2} {:>10} {:>8} {:>9}",
+            minute.taken,
+            minute.speed,
+            minute.speed / *first.get_or_insert(minute.speed),
+            minute.median.as_micros(),
+            minute.p99.as_micros(),
+            minute.bytes / 1000,
+        );
     }
     Ok(())
 }

@@ -91,6 +91,10 @@ fn run(options: &Options, place: &Path) -> Result<(), String> {
         if round == 1 {
             load::setup(&server.target, options.workers)
                 .map_err(|error| format!("making the tables: {error}"))?;
+            if options.binary.is_some() {
+                load::use_both_stores(&server.target, &mut memory)
+                    .map_err(|error| format!("moving the ledger: {error}"))?;
+            }
         }
         let verdict = check(&server, &mut memory, round)?;
         (kept, prepared) = (kept + verdict.open_kept, prepared + verdict.prepared);

@@ -111,6 +111,7 @@ fn cuts(options: &Options, place: &Path, syncs: Syncs, count: u32, seed: u64) ->
             .map_err(|error| format!("restart before cut {cut}: {error}"))?;
         if cut == 1 {
             load::setup(&server.target, options.workers)
+                .and_then(|()| load::use_both_stores(&server.target, &mut memory))
                 .map_err(|error| format!("making the tables: {error}"))?;
         }
         let verdict =

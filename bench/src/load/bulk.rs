@@ -30,6 +30,8 @@ pub struct Bulk {
     first: i64,
     next: i64,
     open: Option<Sent>,
+    /// Each TRUNCATE takes the table to the other store.
+    pub(super) changes_store: bool,
 }
 
 pub(super) fn run(state: &mut Bulk, target: &Target, stop: &AtomicBool) -> Result<Tally, String> {
@@ -38,6 +40,10 @@ pub(super) fn run(state: &mut Bulk, target: &Target, stop: &AtomicBool) -> Resul
     while !stop.load(Ordering::SeqCst) {
         let truncates = state.next - state.first >= BATCHES;
         let sql = match truncates {
+            true if state.changes_store => {
+                let method = if state.next / BATCHES % 2 == 1 { "btree" } else { "heap" };
+                format!("TRUNCATE bank_bulk; ALTER TABLE bank_bulk SET ACCESS METHOD {method}")
+            }
             true => "TRUNCATE bank_bulk".to_owned(),
             false => format!(
                 "INSERT INTO bank_bulk SELECT {}, g, 'a filler that makes the batch some megabytes long: ' || g * 7919 \
