@@ -1,8 +1,10 @@
 //! Tests with a running server, one program: it is linked once.
 
+mod automatic_analyze;
 mod btree;
 mod columnar;
 mod copy;
+mod costs;
 mod databases;
 mod deferred;
 mod family_reads;

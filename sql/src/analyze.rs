@@ -1,23 +1,43 @@
-//! ANALYZE: one pass over a table that counts its rows and keeps a random `sample`, then the statistics of
-//! each column from the sample, by PostgreSQL's rules. A table with others below it gets those of all their rows, from the
-//! same pass.
+//! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column` and of each `group` of columns
+//! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
+//!
+//! The statement reads every row. What runs by itself (`automatic`) reads only `stretches` of a large table.
 
+pub(crate) mod automatic;
+mod column;
+mod group;
 mod sample;
+mod stretches;
 
 use crate::cancel::CancelToken;
-use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, key_kind};
+use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, storage_of};
 use crate::node::SqlNode;
-use crate::statistics::{ColumnStatistics, TARGET, TableStatistics};
+use crate::statistics::{ColumnStatistics, Storage, TableStatistics};
 use crate::table::TableCodec;
-use crate::types::{Datum, TypeRef, compare, output};
 use crate::{Oid, Result, SqlError};
-use sample::Sample;
+use column::column_statistics;
+use group::group_statistics;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use sample::{Budget, Sample};
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use txn::ReadView;
 
-/// Longer values are counted, not compared.
-const LONGEST: usize = 1024;
+/// A table up to this size is read whole in about the time that stretches of it take.
+const WHOLE: Budget = Budget { rows: 500_000, bytes: 64 << 20 };
+/// How far a count of the rows may be from their estimate and still be believed.
+const BELIEVED: f64 = 0.1;
+
+/// How much of a table is read.
+#[derive(Clone, Copy)]
+enum Extent {
+    All,
+    /// `counted`: its rows by the counters, which miss changes before the node began to lead.
+    Bounded {
+        counted: u64,
+    },
+}
 
 /// Gathers the statistics of a table, as `view` shows it, and keeps them; also those of the partitions below it that are
 /// `wanted`. Answers these tables with their rows.
@@ -29,7 +49,8 @@ pub(crate) async fn analyze(
     view: ReadView,
     cancel: CancelToken,
 ) -> Result<Vec<(Oid, i64)>> {
-    let mut pass = Pass { node, catalog, wanted, view: view.pinned(), cancel, done: vec![] };
+    let mut pass =
+        Pass { node, catalog, wanted, extent: Extent::All, view: view.pinned(), cancel, done: vec![] };
     pass.gather(&TableCodec::of(catalog, table)?.table).await?;
     Ok(pass.done)
 }
@@ -38,6 +59,7 @@ struct Pass<'p> {
     node: &'p Arc<SqlNode>,
     catalog: &'p CatalogSnapshot,
     wanted: &'p (dyn Fn(Oid) -> bool + Sync),
+    extent: Extent,
     view: ReadView,
     cancel: CancelToken,
     done: Vec<(Oid, i64)>,
@@ -47,7 +69,7 @@ impl Pass<'_> {
     /// The sample of a table, or of all its partitions.
     async fn gather(&mut self, table: &TableDescriptor) -> Result<Sample> {
         let catalog = self.catalog;
-        let mut sample = self.read(table.oid).await?;
+        let mut sample = self.read(table.oid, self.extent).await?;
         let partitions: Vec<&TableDescriptor> = catalog.children(table.oid).filter(is_partition).collect();
         for partition in partitions {
             let below = Box::pin(self.gather(partition)).await?;
@@ -58,13 +80,14 @@ impl Pass<'_> {
         }
         let with_heirs = self.with_heirs(table, &sample).await?;
         let codec = TableCodec::of(catalog, table.oid)?;
-        let (sample, statistics) = aside(move || {
-            let inherited = with_heirs.map(|mut all| columns_of(&codec.table, &mut all)).unwrap_or_default();
-            let columns = columns_of(&codec.table, &mut sample);
-            let rows = sample.rows as f64;
-            Ok((sample, TableStatistics { rows, columns, inherited }))
+        let bytes = stretches::bytes_of(&self.view, storage_of(table)).await?;
+        let (sample, mut statistics) = aside(move || {
+            let statistics = statistics_of(&codec, &mut sample, with_heirs);
+            Ok((sample, statistics))
         })
         .await?;
+        statistics.storage = Some(Storage { id: table.storage_id, bytes });
+        statistics.read_at = Some(self.view.ts());
         self.done.push((table.oid, statistics.rows as i64));
         self.node.statistics.put(&self.node.db, table, statistics).await?;
         Ok(sample)
@@ -76,20 +99,43 @@ impl Pass<'_> {
             return Ok(None);
         }
         let mut all = own.clone();
+        let extent = match self.extent {
+            Extent::All => Extent::All,
+            Extent::Bounded { .. } => Extent::Bounded { counted: 0 },
+        };
         for heir in self.catalog.family(table.oid).into_iter().skip(1) {
             if heir.schema == table.schema || !self.catalog.is_temporary(heir.schema) {
-                all.add(&self.read(heir.oid).await?, &ColumnMap::between(table, heir)?);
+                all.add(&self.read(heir.oid, extent).await?, &ColumnMap::between(table, heir)?);
             }
         }
         Ok(Some(all))
     }
 
-    async fn read(&self, table: Oid) -> Result<Sample> {
-        let (codec, view, cancel) =
-            (TableCodec::of(self.catalog, table)?, self.view.clone(), self.cancel.clone());
+    async fn read(&self, table: Oid, extent: Extent) -> Result<Sample> {
+        let (codec, view, cancel) = (TableCodec::of(self.catalog, table)?, &self.view, &self.cancel);
         cancel.check()?;
-        aside(move || Sample::of(&codec, &view, &cancel)).await
+        // The same rows give the same statistics, and so the same plans.
+        let random = || StdRng::seed_from_u64(seed_of(&codec.table.name));
+        let (budget, counted) = match extent {
+            Extent::All => (None, 0),
+            Extent::Bounded { counted } => (Some(WHOLE), counted),
+        };
+        if counted <= WHOLE.rows
+            && let Some(sample) = Sample::of_all(&codec, view, budget, random(), cancel).await?
+        {
+            return Ok(sample);
+        }
+        let mut sample = stretches::sample(&codec, view, random(), cancel).await?;
+        if counted.abs_diff(sample.rows) as f64 <= BELIEVED * sample.rows as f64 {
+            sample.rows = counted;
+        }
+        Ok(sample)
     }
+}
+
+/// Partitions of one table must not draw the same numbers.
+fn seed_of(name: &str) -> u64 {
+    name.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(257).wrapping_add(u64::from(byte)))
 }
 
 fn is_partition(table: &&TableDescriptor) -> bool {
@@ -102,180 +148,28 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'sta
         .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
 }
 
-fn columns_of(table: &TableDescriptor, sample: &mut Sample) -> BTreeMap<i16, ColumnStatistics> {
-    let (rows, values) = (sample.rows, sample.values());
+/// `option`: the one by which a column's owner tells its distinct values.
+fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap<i16, ColumnStatistics> {
+    let (rows, kept) = (sample.rows, sample.kept());
     let mut columns = BTreeMap::new();
-    for column in table.live_columns().filter(|_| rows > 0) {
+    for column in codec.table.live_columns().filter(|_| !kept.is_empty()) {
         let at = column.number as usize - 1;
-        columns.insert(column.number, column_statistics(column.ty, rows, values.iter().map(|row| &row[at])));
+        let mut statistics = column_statistics(codec.column_type(at), at, kept, rows);
+        let told = column.options.iter().find(|(name, _)| name == option);
+        let told = told.and_then(|(_, count)| count.parse::<f64>().ok()).filter(|count| *count != 0.0);
+        statistics.distinct = told.unwrap_or(statistics.distinct);
+        columns.insert(column.number, statistics);
     }
     columns
 }
 
-/// A value of the sample, how often it is there.
-struct Run<'a> {
-    value: &'a Datum,
-    count: usize,
-}
-
-fn column_statistics<'a>(
-    ty: TypeRef,
-    rows: u64,
-    sample: impl ExactSizeIterator<Item = &'a Datum>,
-) -> ColumnStatistics {
-    let total = sample.len();
-    let mut bytes = 0;
-    let mut values: Vec<(usize, &Datum)> = vec![];
-    let mut nulls = 0;
-    for (at, value) in sample.enumerate() {
-        if value.is_null() {
-            nulls += 1;
-            continue;
-        }
-        let width = width(value);
-        bytes += width;
-        if width <= LONGEST {
-            values.push((at, value));
-        }
-    }
-    let present = total - nulls;
-    let mut statistics = ColumnStatistics {
-        ty,
-        null_fraction: share(nulls, total),
-        width: (bytes / present.max(1)) as i32,
-        distinct: 0.0,
-        common: vec![],
-        bounds: vec![],
-        correlation: None,
-        values: OnceLock::new(),
-    };
-    if values.is_empty() || key_kind(ty.oid).is_none() {
-        return statistics;
-    }
-    values.sort_by(|(_, a), (_, b)| compare(ty.oid, a, b));
-    statistics.correlation = correlation(&values);
-    let mut runs: Vec<Run<'_>> = vec![];
-    for (_, value) in &values {
-        match runs.last_mut() {
-            Some(run) if compare(ty.oid, run.value, value).is_eq() => run.count += 1,
-            _ => runs.push(Run { value, count: 1 }),
-        }
-    }
-    statistics.distinct = distinct(&runs, values.len(), rows as f64 * share(present, total));
-    let text = |value: &Datum| {
-        let mut text = vec![];
-        output(ty.oid, value, &Default::default(), &mut text);
-        String::from_utf8_lossy(&text).into_owned()
-    };
-    let common = common(&runs, values.len());
-    statistics.common =
-        common.iter().map(|at| (text(runs[*at].value), share(runs[*at].count, total))).collect();
-    let others: Vec<&Run<'_>> =
-        runs.iter().enumerate().filter(|(i, _)| !common.contains(i)).map(|(_, r)| r).collect();
-    statistics.bounds = bounds(&others).into_iter().map(text).collect();
-    statistics
-}
-
-fn share(part: usize, whole: usize) -> f64 {
-    part as f64 / whole.max(1) as f64
-}
-
-fn width(value: &Datum) -> usize {
-    match value {
-        Datum::Text(text) => text.len(),
-        Datum::Bytes(bytes) => bytes.len(),
-        Datum::Numeric(value) => 8 + 2 * value.digits.len(),
-        Datum::Array(array) => 24 + 8 * array.items.len(),
-        Datum::Bool(_) => 1,
-        Datum::Int2(_) => 2,
-        Datum::Int4(_) | Datum::Date(_) | Datum::Float4(_) | Datum::Oid(_) => 4,
-        Datum::Uuid(_) | Datum::Interval(_) => 16,
-        _ => 8,
-    }
-}
-
-/// Haas and Stokes' estimate, as PostgreSQL uses it: d·n / (n - f1 + f1·n/N), where f1 values were seen
-/// once; a column whose values are nearly all different grows with the table.
-fn distinct(runs: &[Run<'_>], sampled: usize, rows: f64) -> f64 {
-    let (found, once) = (runs.len() as f64, runs.iter().filter(|run| run.count == 1).count() as f64);
-    let n = sampled as f64;
-    if once == n {
-        return -1.0;
-    }
-    let estimate = if rows <= n { found } else { found * n / (n - once + once * n / rows) };
-    let estimate = estimate.clamp(found, rows.max(found)).round();
-    if estimate > 0.1 * rows { -(estimate / rows.max(1.0)).min(1.0) } else { estimate }
-}
-
-/// Positions of the values that are clearly more frequent than the average, most frequent first.
-fn common(runs: &[Run<'_>], sampled: usize) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..runs.len()).filter(|at| runs[*at].count > 1).collect();
-    order.sort_by_key(|at| std::cmp::Reverse(runs[*at].count));
-    // When the sample shows few values, they are all there is.
-    if runs.len() <= TARGET && order.len() == runs.len() {
-        return order;
-    }
-    let average = sampled as f64 / runs.len() as f64;
-    order.retain(|at| runs[*at].count as f64 > 1.25 * average);
-    order.truncate(TARGET);
-    order
-}
-
-/// At most `TARGET` + 1 values with the same number of rows between them.
-fn bounds<'a>(others: &[&Run<'a>]) -> Vec<&'a Datum> {
-    if others.len() < 2 {
-        return vec![];
-    }
-    let total: usize = others.iter().map(|run| run.count).sum();
-    let steps = TARGET.min(others.len() - 1);
-    let (mut at, mut seen) = (0, others[0].count);
-    (0..=steps)
-        .map(|step| {
-            let wanted = step * (total - 1) / steps;
-            while seen <= wanted {
-                at += 1;
-                seen += others[at].count;
-            }
-            others[at].value
-        })
-        .collect()
-}
-
-/// Pearson's correlation between the place of a row and the rank of its value.
-fn correlation(sorted: &[(usize, &Datum)]) -> Option<f64> {
-    let n = sorted.len() as f64;
-    let mut places: Vec<usize> = sorted.iter().map(|(at, _)| *at).collect();
-    places.sort_unstable();
-    let place = |at: usize| places.partition_point(|p| *p < at) as f64;
-    let product: f64 = sorted.iter().enumerate().map(|(rank, (at, _))| rank as f64 * place(*at)).sum();
-    let (sum, squares) = (n * (n - 1.0) / 2.0, n * (n - 1.0) * (2.0 * n - 1.0) / 6.0);
-    let spread = n * squares - sum * sum;
-    (spread > 0.0).then(|| (n * product - sum * sum) / spread)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn of(values: &[Datum], rows: u64) -> ColumnStatistics {
-        column_statistics(TypeRef::of(Oid::INT4), rows, values.iter())
-    }
-
-    #[test]
-    fn a_key_grows_with_its_table_and_has_a_histogram() {
-        let values: Vec<Datum> = (0..1000).map(Datum::Int4).collect();
-        let found = of(&values, 50_000);
-        assert_eq!((found.distinct, found.common.len(), found.bounds.len()), (-1.0, 0, 101));
-        assert_eq!((found.bounds[0].as_str(), found.bounds[100].as_str()), ("0", "999"));
-        assert!(found.correlation.unwrap() > 0.999);
-    }
-
-    #[test]
-    fn few_values_are_all_common() {
-        let values: Vec<Datum> =
-            (0..1000).map(|i| if i % 4 == 3 { Datum::Null } else { Datum::Int4(i % 4) }).collect();
-        let found = of(&values, 1_000_000);
-        assert_eq!((found.distinct, found.null_fraction, found.bounds.len()), (3.0, 0.25, 0));
-        assert!(found.common.iter().all(|(_, share)| *share == 0.25));
-    }
+fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_heirs: Option<Sample>) -> TableStatistics {
+    const INHERITED: &str = "n_distinct_inherited";
+    let inherited = with_heirs.map(|mut all| columns_of(codec, &mut all, INHERITED)).unwrap_or_default();
+    let own = if codec.table.partitioned.is_some() { INHERITED } else { "n_distinct" };
+    let columns = columns_of(codec, sample, own);
+    let (rows, kept) = (sample.rows, sample.kept());
+    let asked = codec.table.statistics.iter();
+    let groups = asked.filter_map(|asked| Some((asked.oid.0, group_statistics(codec, asked, kept, rows)?)));
+    TableStatistics { rows: rows as f64, columns, inherited, groups: groups.collect(), ..Default::default() }
 }

@@ -22,7 +22,8 @@ use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::modify::{self, ModifyState};
 use crate::exec::write::modifying_cte::{self, PartsState};
 use crate::explain::{self, ExplainState};
-use crate::plan::{Plan, PlanKind};
+use crate::expr::{CallContext, EvalContext};
+use crate::plan::{Plan, PlanKind, begins_in_batch};
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use std::sync::Arc;
@@ -114,6 +115,13 @@ impl Execution {
     ) -> Result<Progress> {
         let plan = self.plan.clone();
         let is_first = !std::mem::replace(&mut self.begun, true);
+        if is_first && plan.batch().is_some() {
+            match self.begins_in_batch(cx, max_rows) {
+                Ok(true) => self.state = State::Batch(Box::default()),
+                Ok(false) => {}
+                Err(error) => return self.end(Err(error), is_first, cx).await,
+            }
+        }
         // The rare ways are boxed: their futures are large, and every caller's would be as large.
         if let (State::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind) {
             match Box::pin(nested::run(state, &plan, nested, &self.params, cx, max_rows, sink)).await {
@@ -123,7 +131,7 @@ impl Execution {
             }
         }
         let progress = match (&mut self.state, &plan.kind) {
-            (State::Batch(state), PlanKind::Batch(_) | PlanKind::Nested(_)) => {
+            (State::Batch(state), _) => {
                 let query = plan.batch().ok_or_else(|| SqlError::internal("a query without its plan"))?;
                 Box::pin(batch::run(state, &plan, query, &self.params, cx, max_rows, sink)).await
             }
@@ -156,6 +164,16 @@ impl Execution {
             _ => Ok(Progress::Done(finished_tag(&plan.kind))),
         };
         self.end(progress, is_first, cx).await
+    }
+
+    fn begins_in_batch(&self, cx: &mut ExecContext<'_>, max_rows: Option<u64>) -> Result<bool> {
+        let eval = EvalContext { call: CallContext::new(cx.info, &self.plan.catalog), params: &self.params };
+        let view = match self.plan.kind {
+            // The statement's own snapshot is taken when it has the locks of the partitions.
+            PlanKind::Family(_) => cx.node.db.view(cx.node.db.snapshot_ts()),
+            _ => cx.txn.view(cx.node),
+        };
+        begins_in_batch(&self.plan, &cx.node.statistics, &view, &eval, max_rows)
     }
 
     /// What every call ends with.

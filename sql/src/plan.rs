@@ -6,7 +6,8 @@
 //!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
 //! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
 //!   `partitionwise`: joins and groups that stay within partitions.
-//! - `size`: how many rows a table gives. `key_subquery`, `order`, `explain`: what both executors go by.
+//! - `size`: how many rows a table gives; `cost`: which way to them an execution takes.
+//! - `key_subquery`, `order`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
@@ -20,6 +21,7 @@ mod call;
 mod catalog_read;
 pub(crate) mod choose;
 mod constant;
+mod cost;
 mod cursor;
 mod effort;
 pub(crate) mod explain;
@@ -48,8 +50,9 @@ pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, 
 pub(crate) use body::Bodies;
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
-pub(crate) use choose::may_be_short;
+pub(crate) use choose::{begins_in_batch, may_be_short};
 pub use constant::has_failing_constant;
+pub(crate) use cost::{Reader, Way};
 pub use cursor::prepare_cursor;
 pub use effort::Effort;
 pub(crate) use explain::scan::{Shown, scan};
@@ -79,8 +82,8 @@ pub use prune::Pruning;
 pub(crate) use prune::carried_to;
 pub use select::SelectPlan;
 pub(crate) use select::{plan_select, sequence_calls};
-pub(crate) use size::{TableSize, rows_of, rows_passing, table_size};
-pub(crate) use table_read::{Indexes, Reached, choose, reach};
+pub(crate) use size::{Contents, TableSize, rows_of, table_size};
+pub(crate) use table_read::{Indexes, Reached, choose, reach, reach_as, reach_cheapest};
 pub(crate) use tables::locks_of;
 pub use tables::{Locks, TableUse};
 pub use terms::TermSearch;
@@ -222,11 +225,13 @@ impl Plan {
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 
-    /// What the plan asks of the batch executor.
+    /// What the plan asks of the batch executor, or would for many rows.
     pub(crate) fn batch(&self) -> Option<&BatchPlan> {
         match &self.kind {
             PlanKind::Batch(plan) => Some(plan),
             PlanKind::Nested(nested) => Some(&nested.otherwise),
+            PlanKind::Select(select) => select.otherwise.as_deref(),
+            PlanKind::Family(family) => family.model.otherwise.as_deref(),
             _ => None,
         }
     }

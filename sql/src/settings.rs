@@ -11,6 +11,7 @@
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
 //! so undoing is putting them back.
 
+mod analysis;
 mod check;
 mod defaults;
 mod definition;
@@ -21,6 +22,7 @@ mod log;
 mod tracking;
 mod value;
 
+pub(crate) use analysis::AutoAnalyze;
 pub use check::normal_time_zone;
 pub use defaults::{Defaults, Origins};
 use definition::OWN_PREFIX;

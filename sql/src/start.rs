@@ -5,7 +5,7 @@ mod migration;
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
-use crate::{Result, jobs};
+use crate::{Result, analyze, jobs};
 use std::sync::Arc;
 use txn::TxnDb;
 
@@ -16,5 +16,6 @@ pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> 
     migration::run(&node).await;
     jobs::start(&node);
     batch::columnar::start(&node)?;
+    analyze::automatic::start(&node);
     Ok(node)
 }

@@ -93,7 +93,7 @@ async fn what_cannot_take_effect_is_not_stored() {
     for (how, state, hint) in [
         ("max_connections = 5", "55P02", "--max-connections"),
         ("authentication_timeout = '5s'", "55P02", "--authentication-timeout"),
-        ("autovacuum = off", "0A000", "no effect"),
+        ("fsync = off", "0A000", "no effect"),
         (&long, "54000", ""),
     ] {
         let error = client.batch_execute(&format!("ALTER SYSTEM SET {how}")).await.unwrap_err();

@@ -1,4 +1,4 @@
-//! CREATE and DROP STATISTICS: kept with their table and shown. ANALYZE looks at single columns only.
+//! CREATE and DROP STATISTICS: kept with their table, for `analyze::group`.
 
 use super::names::{display, fold, missing, parts, path, schema_named, table, target};
 use super::{change, index};

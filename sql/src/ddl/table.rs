@@ -172,7 +172,7 @@ pub(super) async fn fresh_storage(cx: &ExecContext<'_>, table: &TableDescriptor)
 }
 
 /// Storage parameters. `fillfactor` and the autovacuum family steer PostgreSQL's heap: they are kept
-/// and shown, and there is nothing here for them to steer.
+/// and shown, and only those of `settings::AutoAnalyze` steer anything here.
 pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
     let heap = |name: &str| {
         let name = name.strip_prefix("toast.").unwrap_or(name);

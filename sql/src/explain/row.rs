@@ -8,8 +8,8 @@ use crate::ir::{Expr, FromIndex, Query};
 use crate::plan::explain::scan::width_of;
 use crate::plan::explain::{Estimate, ExplainPlan, Node, Options, ROW_COST, Relation};
 use crate::plan::{
-    BatchPlan, Indexes, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead,
-    TargetRows, conjuncts_of, reach, scan, table_size,
+    BatchPlan, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead, TargetRows,
+    conjuncts_of, reach_as, scan, table_size,
 };
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -68,10 +68,11 @@ pub(super) fn table(
 ) -> Result<Node> {
     let filter = query.and_then(|query| query.filter.as_ref());
     let conditions: Vec<Expr> = filter.map(conjuncts_of).into_iter().flatten().cloned().collect();
-    let Reached { bounds, rest, .. } = reach(&read.codec, FromIndex(0), &conditions, Indexes::All)?;
     let catalog = &explain.plan.catalog;
     let eval = EvalContext { call: CallContext::new(cx.info, catalog), params };
     let view = cx.txn.view(cx.node);
+    let read = read.by(read.cheapest(&cx.node.statistics, &view, &eval)?);
+    let Reached { bounds, rest, .. } = reach_as(read, FromIndex(0), &conditions)?;
     let size = table_size(&cx.node.statistics, &view, catalog, read, &conditions, &eval)?;
     let alias = query.and_then(|query| query.ranges.first()).map_or(&read.codec.table.name, |r| &r.alias);
     let shown =

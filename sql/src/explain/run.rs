@@ -3,10 +3,11 @@
 use super::{creation, document, family, nested, output, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::batch as relational;
+use crate::expr::{CallContext, EvalContext};
 use crate::parse::ExplainFormat;
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
-use crate::plan::{PartsPlan, PlanKind, may_be_short};
+use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch, may_be_short};
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use std::time::Instant;
@@ -59,14 +60,7 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let begun = Instant::now();
     let mut planning = explain.planning;
     let mut execution = None;
-    let relational = match &explain.plan.kind {
-        PlanKind::Nested(plan)
-            if may_be_short(plan, &explain.plan.catalog, &cx.txn.view(cx.node), &cx.node.statistics)? =>
-        {
-            None
-        }
-        _ => explain.plan.batch(),
-    };
+    let relational = if is_of_batches(&explain.plan, params, cx)? { explain.plan.batch() } else { None };
     let mut root = match relational {
         Some(query) if explain.creation.is_some() => point::planned(explain, query, params, cx).await?,
         Some(query) => {
@@ -104,6 +98,20 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let mut lines = text::lines(&root, options);
     lines.extend(times.iter().map(|(name, time)| format!("{name}: {time:.3} ms")));
     Ok(lines.into_iter().map(Datum::text).collect())
+}
+
+/// Whether the batch executor runs a plan from its beginning.
+fn is_of_batches(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
+    if plan.batch().is_none() {
+        return Ok(false);
+    }
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let (view, store) = (cx.txn.view(cx.node), &cx.node.statistics);
+    Ok(match &plan.kind {
+        PlanKind::Batch(_) => true,
+        PlanKind::Nested(nested) if !may_be_short(nested, &plan.catalog, &view, store)? => true,
+        _ => begins_in_batch(plan, store, &view, &eval, None)?,
+    })
 }
 
 /// What stands for a statement that has nothing to show: `line` in the text form, else its name.

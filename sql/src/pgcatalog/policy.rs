@@ -88,7 +88,7 @@ pub(super) fn statistics(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<
     Ok(rows)
 }
 
-fn expressions(
+pub(super) fn expressions(
     names: &Names<'_>,
     table: &TableDescriptor,
     s: &ExtendedStatistics,

@@ -3,8 +3,8 @@
 use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, cluster, collation, column_statistics, comment,
-    constraint, database, depend, extension, index, jobs, locks, partition, policy, relation, role, routine,
-    sequence, settings, statistics, trigger, types, views,
+    constraint, database, depend, extension, group_statistics, index, jobs, locks, partition, policy,
+    relation, role, routine, sequence, settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -155,9 +155,9 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_statio_user_tables", Source::Shared(statistics::of_tables)),
     ("pg_statistic", Source::Empty),
     ("pg_statistic_ext", Source::Shared(policy::statistics)),
-    ("pg_statistic_ext_data", Source::Empty),
+    ("pg_statistic_ext_data", Source::Shared(group_statistics::data)),
     ("pg_stats", Source::Computed(column_statistics::view)),
-    ("pg_stats_ext", Source::Empty),
+    ("pg_stats_ext", Source::Shared(group_statistics::view)),
     ("pg_stats_ext_exprs", Source::Empty),
     ("pg_subscription", Source::Empty),
     ("pg_subscription_rel", Source::Empty),

@@ -107,6 +107,8 @@ fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
         ("n_ins_since_vacuum", own(RelationCount::InsertedSinceVacuum)),
         ("last_vacuum", time(upkeep.vacuumed)),
         ("last_analyze", time(upkeep.analyzed)),
+        ("last_autoanalyze", time(upkeep.auto_analyzed)),
+        ("autoanalyze_count", bigint(upkeep.auto_analyzes)),
         ("vacuum_count", bigint(upkeep.vacuums)),
         ("analyze_count", bigint(upkeep.analyzes)),
     ])

@@ -23,6 +23,10 @@ pub struct TableRead {
     pub wanted: Vec<usize>,
     /// Whether rows come in the order asked for.
     pub ordered: bool,
+    /// A LIMIT may end it.
+    pub(super) limited: bool,
+    /// Other ways to the same rows: see `cost`.
+    pub(super) rivals: Vec<TableRead>,
 }
 
 /// Expressions see no row: constants, parameters, functions of them.
@@ -138,6 +142,7 @@ impl TableRead {
     pub(crate) fn stand_at(&mut self, cursor: &str) {
         self.filter = self.recheck.take().or(self.filter.take());
         self.access = Access::Current(cursor.to_owned());
+        self.rivals.clear();
     }
 
     /// The whole condition on a row that changed since it was found: an index access guaranteed some

@@ -27,10 +27,11 @@ pub fn prepare_cursor(
         return Ok(None);
     }
     let mut kind = plan_query(cx, query.clone())?;
+    // A cursor may read its rows again, and must find them in the same order: it stays in the row executor.
     if let PlanKind::Select(select) = &mut kind {
-        select.shows_key = true;
+        (select.shows_key, select.otherwise) = (true, None);
     } else if let PlanKind::Family(family) = &mut kind {
-        family.model.shows_key = true;
+        (family.model.shows_key, family.model.otherwise) = (true, None);
     } else {
         tables.iter().for_each(|(range, _)| add_key(&mut query, *range));
         kind = plan_query(cx, query)?;

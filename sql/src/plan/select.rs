@@ -1,5 +1,6 @@
 //! SELECT in the row executor: rows of one table, filtered, projected, limited.
 
+use super::BatchPlan;
 use super::access::{Access, TableRead};
 use super::table_read::{choose, has_volatile, slot_of};
 use crate::Result;
@@ -26,6 +27,8 @@ pub struct SelectPlan {
     pub lock: Option<RowLock>,
     /// The row's key goes out behind the targets, for a cursor.
     pub shows_key: bool,
+    /// For the values with which it would read many more rows than it gives: see `choose`.
+    pub(super) otherwise: Option<Box<BatchPlan>>,
 }
 
 /// Plans a query over one table at most; `None`: it does more than to read it.
@@ -52,6 +55,7 @@ pub(crate) fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Op
             immediate: false,
             lock: None,
             shows_key: false,
+            otherwise: None,
         }));
     };
     let Descriptor::Table(table) = descriptor else { return Ok(None) };
@@ -78,6 +82,7 @@ pub(crate) fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Op
         immediate,
         lock,
         shows_key: false,
+        otherwise: None,
     }))
 }
 

@@ -1,15 +1,22 @@
 //! What the planner expects of a table in FROM: from its statistics or, without them, from its bytes.
+//!
+//! `passing`: the rows for which conditions are true. `named`: those that an access reads.
+
+mod named;
+mod passing;
+
+pub(crate) use named::Named;
 
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
-use crate::expr::{EvalContext, compile};
-use crate::ir::{Expr, ExprKind};
+use crate::expr::{Compiled, EvalContext};
+use crate::ir::Expr;
 use crate::plan::{Access, TableRead};
-use crate::registry::{Registry, Volatility};
-use crate::statistics::{StatisticsStore, TableStatistics};
+use crate::statistics::{ColumnStatistics, StatisticsStore, TARGET, TableStatistics};
 use crate::table::TableCodec;
 use crate::types::Datum;
 use rustc_hash::FxHashMap;
+use std::sync::Arc;
 use txn::ReadView;
 
 #[derive(Clone, Debug, Default)]
@@ -21,9 +28,25 @@ pub(crate) struct TableSize {
     pub(crate) distinct: FxHashMap<i16, f64>,
     /// Columns of each unique key.
     pub(crate) keys: Vec<Vec<i16>>,
+    /// Distinct combinations of several columns, ascending, where CREATE STATISTICS asked for them.
+    pub(crate) groups: Vec<(Vec<i16>, f64)>,
 }
 
 impl TableSize {
+    /// The distinct combinations of some columns: those that were counted together, times the values of the others.
+    pub(crate) fn combinations(&self, mut columns: Vec<i16>) -> f64 {
+        columns.sort_unstable();
+        columns.dedup();
+        let within = self.groups.iter().filter(|(group, _)| group.iter().all(|own| columns.contains(own)));
+        let (group, together) = within
+            .max_by_key(|(group, _)| group.len())
+            .map_or((&[][..], 1.0), |(group, count)| (&group[..], *count));
+        let others = columns.iter().filter(|column| !group.contains(column));
+        let others: f64 =
+            others.map(|column| self.distinct.get(column).copied().unwrap_or(self.all)).product();
+        (together * others).min(self.all).max(1.0)
+    }
+
     /// Adds a member to the size of a family, whose values are taken to be those of the others.
     pub(crate) fn add_member(&mut self, member: &TableSize, named: &TableDescriptor, columns: &ColumnMap) {
         self.all += member.all;
@@ -54,7 +77,7 @@ impl TableSize {
         let Some(statistics) = store.of(named) else { return };
         let columns = if named.partitioned.is_some() { &statistics.columns } else { &statistics.inherited };
         for (number, distinct) in &mut self.distinct {
-            if let Some(known) = columns.get(number) {
+            if let Some(known) = columns.get(number).filter(|known| known.distinct != 0.0) {
                 *distinct = known.distinct_of(self.all).clamp(1.0, self.all);
             }
         }
@@ -74,27 +97,113 @@ const UNEQUAL: f64 = 0.333;
 const OTHER: f64 = 0.25;
 /// Distinct values of a column that nothing is known of.
 const DISTINCT: f64 = 200.0;
+/// A table that was truncated or rewritten since its statistics has no more than so many times the rows that its bytes suggest.
+const DENSEST: f64 = 10.0;
 
 /// The rows of a whole table, one at least.
 pub(crate) fn rows_of(store: &StatisticsStore, view: &ReadView, codec: &TableCodec) -> Result<f64> {
-    let rows = match store.of(&codec.table) {
-        Some(statistics) => statistics.rows,
+    rows_by(store.of(&codec.table).as_deref(), store, view, codec)
+}
+
+fn rows_by(
+    statistics: Option<&TableStatistics>,
+    store: &StatisticsStore,
+    view: &ReadView,
+    codec: &TableCodec,
+) -> Result<f64> {
+    let rows = match statistics {
+        Some(statistics) if statistics.is_of(&codec.table) => statistics.rows,
+        Some(statistics) => statistics.rows.min(DENSEST * store.guess(view, &codec.span())?),
         None => store.guess(view, &codec.span())?,
     };
     Ok(rows.max(1.0))
 }
 
-/// The rows of a table that pass conditions over it alone, one at least.
-pub(crate) fn rows_passing(
-    store: &StatisticsStore,
-    view: &ReadView,
-    codec: &TableCodec,
-    conditions: &[Expr],
-    eval: &EvalContext<'_>,
-) -> Result<f64> {
-    let (rows, statistics) = (rows_of(store, view, codec)?, store.of(&codec.table));
-    let share: f64 = conditions.iter().map(|e| share(e, statistics.as_deref(), rows, eval)).product();
-    Ok((rows * share).max(1.0))
+/// What is known of a table's rows, with the values of one execution to ask for.
+pub(crate) struct Contents<'a> {
+    codec: &'a TableCodec,
+    statistics: Option<Arc<TableStatistics>>,
+    pub(super) rows: f64,
+    eval: &'a EvalContext<'a>,
+}
+
+impl<'a> Contents<'a> {
+    pub(crate) fn of(
+        store: &StatisticsStore,
+        view: &ReadView,
+        codec: &'a TableCodec,
+        eval: &'a EvalContext<'a>,
+    ) -> Result<Contents<'a>> {
+        let statistics = store.of(&codec.table);
+        Ok(Contents { codec, rows: rows_by(statistics.as_deref(), store, view, codec)?, statistics, eval })
+    }
+
+    /// `None`: it has no statistics. That is told without a look at the store.
+    pub(super) fn analyzed(
+        store: &StatisticsStore,
+        view: &ReadView,
+        codec: &'a TableCodec,
+        eval: &'a EvalContext<'a>,
+    ) -> Result<Option<Contents<'a>>> {
+        let Some(statistics) = store.of(&codec.table) else { return Ok(None) };
+        let rows = rows_by(Some(&statistics), store, view, codec)?;
+        Ok(Some(Contents { codec, statistics: Some(statistics), rows, eval }))
+    }
+
+    pub(super) fn is_analyzed(&self) -> bool {
+        self.statistics.is_some()
+    }
+
+    /// `conditions` are all conjuncts over the table alone.
+    pub(crate) fn size(&self, catalog: &CatalogSnapshot, conditions: &[&Expr]) -> TableSize {
+        let (table, rows) = (&self.codec.table, self.rows);
+        let keys = unique_keys(catalog, table);
+        let mut distinct = FxHashMap::default();
+        for column in table.live_columns() {
+            let count = match self.column(column.number) {
+                _ if keys.iter().any(|key| key[..] == [column.number]) => rows,
+                Some(known) => known.distinct_of(rows),
+                None => DISTINCT.min(rows),
+            };
+            distinct.insert(column.number, count.max(1.0));
+        }
+        let groups = self.statistics.iter().flat_map(|statistics| statistics.groups_of(table));
+        let groups = groups.flat_map(|group| group.distinct.iter().cloned()).collect();
+        TableSize {
+            all: rows,
+            passing: (rows * self.share_passing(conditions)).max(1.0),
+            distinct,
+            keys,
+            groups,
+        }
+    }
+
+    fn column(&self, number: i16) -> Option<&ColumnStatistics> {
+        let column = self.codec.table.column(number)?;
+        self.statistics.as_ref()?.column(number, self.codec.column_type(column.number as usize - 1).oid)
+    }
+
+    /// `None`: it is not known before rows are read. EXPLAIN has nulls for such values.
+    fn value(&self, value: &Compiled) -> Option<Datum> {
+        value.eval(self.eval, &[]).ok().filter(|value| !value.is_null())
+    }
+
+    /// The share of the rows that have one of the values of an array.
+    fn share_listed(&self, column: &ColumnStatistics, list: Option<&Datum>) -> f64 {
+        let share = match list {
+            Some(Datum::Array(list)) if list.items.len() <= TARGET => {
+                let values = list.items.iter().filter(|item| !item.is_null());
+                values.map(|value| column.share_equal(Some(value), self.rows)).sum::<f64>()
+            }
+            Some(Datum::Array(list)) => list.items.len() as f64 * column.share_equal(None, self.rows),
+            _ => column.share_equal(None, self.rows),
+        };
+        share.min(1.0)
+    }
+
+    fn share_together(&self, equal: &[(i16, f64)]) -> f64 {
+        self.statistics.as_ref().map_or(1.0, |statistics| statistics.share_together(&self.codec.table, equal))
+    }
 }
 
 /// The size of what `read` finds; `conditions` are all conjuncts over the table alone.
@@ -106,82 +215,9 @@ pub(crate) fn table_size(
     conditions: &[Expr],
     eval: &EvalContext<'_>,
 ) -> Result<TableSize> {
-    let table = &read.codec.table;
-    let statistics = store.of(table);
-    let rows = rows_of(store, view, &read.codec)?;
-    let passing = match read.access {
-        Access::Key(_) => 1.0,
-        _ => rows_passing(store, view, &read.codec, conditions, eval)?,
-    };
-    let keys = unique_keys(catalog, table);
-    let mut distinct = FxHashMap::default();
-    for column in table.live_columns() {
-        let known = statistics.as_ref().and_then(|s| s.columns.get(&column.number));
-        let count = match known {
-            Some(known) => known.distinct_of(rows),
-            None if keys.iter().any(|key| key[..] == [column.number]) => rows,
-            None => DISTINCT.min(rows),
-        };
-        distinct.insert(column.number, count.max(1.0));
-    }
-    Ok(TableSize { all: rows, passing, distinct, keys })
-}
-
-/// The share of a table's rows for which a condition is true.
-fn share(condition: &Expr, statistics: Option<&TableStatistics>, rows: f64, eval: &EvalContext<'_>) -> f64 {
-    let of = |e: &Expr| share(e, statistics, rows, eval);
-    let equal_to = single_values(condition);
-    let guess = || match &condition.kind {
-        _ if equal_to.is_some() => EQUAL * equal_to.unwrap_or(1) as f64,
-        ExprKind::And(all) => all.iter().map(of).product(),
-        ExprKind::Or(any) => any.iter().map(of).sum(),
-        ExprKind::Call { operator, .. } => match Registry::get().operator(*operator).map_or("", |o| o.name) {
-            "<" | "<=" | ">" | ">=" => UNEQUAL,
-            "<>" => 1.0 - EQUAL,
-            _ => OTHER,
-        },
-        ExprKind::RowCompare { .. } => UNEQUAL,
-        _ => OTHER,
-    };
-    let mut columns = vec![];
-    condition.walk(&mut |e| {
-        if let ExprKind::Column(c) = &e.kind
-            && !columns.contains(&c.column)
-        {
-            columns.push(c.column);
-        }
-    });
-    let [column] = columns[..] else { return guess().min(1.0) };
-    let known = statistics.and_then(|s| s.columns.get(&column));
-    let Some(known) = known.filter(|_| !is_volatile(condition)) else { return guess().min(1.0) };
-    let Ok(compiled) = compile(condition, &|_| Some(0)) else { return guess().min(1.0) };
-    known.share_passing(rows, equal_to, |value| {
-        Ok(matches!(compiled.eval(eval, std::slice::from_ref(value))?, Datum::Bool(true)))
+    let contents = Contents::of(store, view, &read.codec, eval)?;
+    Ok(match read.access {
+        Access::Key(_) => TableSize { passing: 1.0, ..contents.size(catalog, &[]) },
+        _ => contents.size(catalog, &conditions.iter().collect::<Vec<_>>()),
     })
-}
-
-/// How many values an equality, or a list of them, names.
-fn single_values(e: &Expr) -> Option<usize> {
-    let named = |operator| Registry::get().operator(operator).is_some_and(|o| o.name == "=");
-    match &e.kind {
-        ExprKind::Call { operator, .. } if named(*operator) => Some(1),
-        ExprKind::ArrayOp { operator, all: false, array, .. } if named(*operator) => match &array.kind {
-            ExprKind::Const(Datum::Array(list)) => Some(list.items.len()),
-            _ => Some(1),
-        },
-        _ => None,
-    }
-}
-
-fn is_volatile(e: &Expr) -> bool {
-    let mut volatile = false;
-    e.walk(&mut |e| {
-        volatile |= match &e.kind {
-            ExprKind::Call { function, .. } => {
-                Registry::get().proc(*function).is_none_or(|p| p.volatility == Volatility::Volatile)
-            }
-            _ => false,
-        };
-    });
-    volatile
 }

@@ -1,4 +1,5 @@
-//! How to reach the rows of one table: the choice of key, index or scan from a filter's conjuncts.
+//! How to reach the rows of one table: the keys, indexes and scans that a filter's conjuncts allow. The one that matches most
+//! of them is planned; `cost` says when another is taken.
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
 
@@ -7,6 +8,8 @@ mod range;
 
 use super::TermSearch;
 use super::access::{Access, RangeBound, TableRead};
+use super::cost::Reader;
+use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
@@ -15,6 +18,7 @@ use crate::registry::{Registry, Volatility};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result};
+use std::mem::discriminant;
 use std::sync::Arc;
 use storage::engine::Direction;
 use storage::key::{ColumnOrder, Nulls, SortOrder};
@@ -38,7 +42,6 @@ enum PartSource<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Indexes {
     All,
-    /// The primary key alone: for a read of so many rows that fetching each of them takes longer than reading all.
     Primary,
 }
 
@@ -53,13 +56,16 @@ pub(crate) fn choose(
 ) -> Result<TableRead> {
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
     let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by, indexes: Indexes::All };
-    let Reached { mut read, rest, .. } = chooser.reach(limited, wanted)?;
-    read.filter = match rest.len() {
-        0 => None,
-        1 => Some(chooser.compile(&rest[0])?),
-        _ => Some(chooser.compile(&Expr::new(ExprKind::And(rest.clone()), TypeRef::of(Oid::BOOL)))?),
-    };
-    read.recheck = if rest.len() == conjuncts.len() { None } else { chooser.whole_filter()? };
+    let (planned, others) = chooser.planned(limited)?;
+    let mut read = chooser.read(planned, limited, wanted)?;
+    for other in others {
+        let is_narrow =
+            other.score > 0 || chooser.is_partial(&other.access) || other.access.index().is_none();
+        if is_narrow && (!read.ordered || chooser.order(&other.access).0) {
+            let rival = chooser.read(other, limited, read.wanted.clone())?;
+            read.rivals.push(rival);
+        }
+    }
     Ok(read)
 }
 
@@ -78,7 +84,43 @@ pub(crate) fn reach(
     indexes: Indexes,
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
-    Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes }.reach(false, vec![])
+    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes };
+    Ok(chooser.reach(chooser.planned(false)?.0, false, vec![]))
+}
+
+/// As `reach`, by the way that costs least for these very values.
+pub(crate) fn reach_cheapest(
+    codec: &Arc<TableCodec>,
+    range: FromIndex,
+    conjuncts: &[Expr],
+    contents: &Contents<'_>,
+    reader: Reader,
+) -> Result<Reached> {
+    reach_by(codec, range, conjuncts, |planned, others| {
+        contents.cheapest(&planned.access, others.iter().map(|other| &other.access), reader)
+    })
+}
+
+/// As `reach`, by the way that a read takes.
+pub(crate) fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Result<Reached> {
+    let kind = |access: &Access| (discriminant(access), access.index());
+    reach_by(&read.codec, range, conjuncts, |_, others| {
+        others.iter().position(|other| kind(&other.access) == kind(&read.access))
+    })
+}
+
+/// `other` names a way that is taken instead of the planned one.
+fn reach_by(
+    codec: &Arc<TableCodec>,
+    range: FromIndex,
+    conjuncts: &[Expr],
+    other: impl FnOnce(&Choice, &[Choice]) -> Option<usize>,
+) -> Result<Reached> {
+    let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
+    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All };
+    let (planned, mut others) = chooser.planned(false)?;
+    let choice = other(&planned, &others).map_or(planned, |at| others.swap_remove(at));
+    Ok(chooser.reach(choice, false, vec![]))
 }
 
 struct Chooser<'a> {
@@ -97,8 +139,20 @@ struct Choice {
 }
 
 impl Chooser<'_> {
-    fn reach(&self, limited: bool, wanted: Vec<usize>) -> Result<Reached> {
-        let Choice { access, mut consumed, .. } = self.access(limited)?;
+    /// With its filters.
+    fn read(&self, choice: Choice, limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
+        let Reached { mut read, rest, .. } = self.reach(choice, limited, wanted);
+        read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
+        read.filter = match rest.len() {
+            0 => None,
+            1 => Some(self.compile(&rest[0])?),
+            _ => Some(self.compile(&Expr::new(ExprKind::And(rest), TypeRef::of(Oid::BOOL)))?),
+        };
+        Ok(read)
+    }
+
+    fn reach(&self, choice: Choice, limited: bool, wanted: Vec<usize>) -> Reached {
+        let Choice { access, mut consumed, .. } = choice;
         let (ordered, direction) = self.order(&access);
         let rest = (0..self.conjuncts.len())
             .filter(|at| matches!(access, Access::Terms(_)) || !consumed.contains(at));
@@ -106,9 +160,19 @@ impl Chooser<'_> {
         // In the order of the key's columns; one condition may bound both ends.
         consumed.dedup();
         let bounds = consumed.iter().map(|at| self.conjuncts[*at].clone()).collect();
-        let codec = self.codec.clone();
-        let read = TableRead { codec, access, direction, filter: None, recheck: None, wanted, ordered };
-        Ok(Reached { read, bounds, rest })
+        let (codec, rivals) = (self.codec.clone(), vec![]);
+        let read = TableRead {
+            codec,
+            access,
+            direction,
+            filter: None,
+            recheck: None,
+            wanted,
+            ordered,
+            limited,
+            rivals,
+        };
+        Reached { read, bounds, rest }
     }
 
     fn compile(&self, expr: &Expr) -> Result<Compiled> {
@@ -121,19 +185,30 @@ impl Chooser<'_> {
         self.compile(&Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL))).map(Some)
     }
 
-    fn access(&self, limited: bool) -> Result<Choice> {
+    /// The narrowest way by its conditions, of equal ones the first, and the others.
+    fn planned(&self, limited: bool) -> Result<(Choice, Vec<Choice>)> {
+        let mut all = self.choices()?;
+        let mut best = (0..all.len()).min_by_key(|at| std::cmp::Reverse(all[*at].score)).unwrap_or(0);
+        if limited && all[best].score == 0 && !self.order_by.is_empty() {
+            best = all.iter().position(|choice| self.order(&choice.access).0).unwrap_or(best);
+        }
+        Ok((all.remove(best), all))
+    }
+
+    /// Every way, the first by the primary key; one that names rows by their whole keys is the only one.
+    fn choices(&self) -> Result<Vec<Choice>> {
         let comparisons = self.comparisons();
         let key = self.key_parts();
         let (range, consumed) = self.range(&key, &comparisons)?;
         if !key.is_empty() && range.equal.len() == key.len() {
-            return Ok(Choice { score: u32::MAX, access: Access::Key(range.equal), consumed });
+            return Ok(vec![Choice { score: u32::MAX, access: Access::Key(range.equal), consumed }]);
         }
-        let mut best = Choice { score: score(&range), access: Access::Rows(range), consumed };
+        let mut all = vec![Choice { score: score(&range), access: Access::Rows(range), consumed }];
         if let Some(list) = self.list(None, &key, &comparisons)? {
             if matches!(&list.access, Access::List(list) if list.whole) {
-                return Ok(list);
+                return Ok(vec![list]);
             }
-            best = better(best, list);
+            all.push(list);
         }
         for (i, index) in self.codec.indexes.iter().enumerate() {
             if !self.is_usable(i) {
@@ -142,28 +217,21 @@ impl Chooser<'_> {
             if index.inverted.is_some() {
                 if let Some((search, consumed)) = TermSearch::of(self.codec, i, self.range, self.conjuncts)? {
                     let score = 4 * consumed.len() as u32 - 1;
-                    best = better(best, Choice { score, access: Access::Terms(search), consumed });
+                    all.push(Choice { score, access: Access::Terms(search), consumed });
                 }
                 continue;
             }
             let parts = self.index_parts(i);
             let (range, consumed) = self.range(&parts, &comparisons)?;
             let score = score(&range) + u32::from(index.unique && range.equal.len() == parts.len());
-            best = better(best, Choice { score, access: Access::Index { index: i, range }, consumed });
-            if let Some(list) = self.list(Some(i), &parts, &comparisons)? {
-                best = better(best, list);
-            }
+            all.push(Choice { score, access: Access::Index { index: i, range }, consumed });
+            all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
-        if limited && best.score == 0 && !self.order_by.is_empty() && !self.order(&best.access).0 {
-            for index in (0..self.codec.indexes.len()).filter(|i| self.is_usable(*i)) {
-                let (range, consumed) = self.range(&self.index_parts(index), &comparisons)?;
-                let access = Access::Index { index, range };
-                if self.order(&access).0 {
-                    return Ok(Choice { score: 0, access, consumed });
-                }
-            }
-        }
-        Ok(best)
+        Ok(all)
+    }
+
+    fn is_partial(&self, access: &Access) -> bool {
+        access.index().is_some_and(|index| self.codec.indexes[index].predicate.is_some())
     }
 
     /// Whether an index has every row that the filter lets pass.
@@ -251,11 +319,6 @@ impl Chooser<'_> {
         }
         (true, direction.unwrap_or(Direction::Forward))
     }
-}
-
-/// The narrower one; of equal ones the first.
-fn better(a: Choice, b: Choice) -> Choice {
-    if b.score > a.score { b } else { a }
 }
 
 /// Which way an index column must be walked for a sort key; `None`: its nulls are at the other end.

@@ -49,7 +49,9 @@ impl Defaults {
         Defaults::check_name(name)?;
         Values::default().put(name, value, Source::Server)?;
         match find(name).map(SettingId::definition) {
-            Some(setting) if matches!(setting.context, Context::Postmaster | Context::Sighup) => {
+            Some(setting)
+                if matches!(setting.context, Context::Postmaster | Context::Sighup) && !setting.acts() =>
+            {
                 Err(of_server(setting.name))
             }
             _ => Ok(()),

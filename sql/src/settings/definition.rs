@@ -31,8 +31,12 @@ const DEFAULTS: [(&str, &str); 17] = [
 
 /// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
 /// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
-const ACTING: [&str; 47] = [
+const ACTING: [&str; 51] = [
     "application_name",
+    "autovacuum",
+    "autovacuum_analyze_scale_factor",
+    "autovacuum_analyze_threshold",
+    "autovacuum_naptime",
     "bytea_output",
     "client_connection_check_interval",
     "client_encoding",

@@ -14,17 +14,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, table_prefix};
-use txn::{KvBlock, ReadView, ToTheEnd, TxnDb, TxnOptions};
+use txn::{Key, KvBlock, ReadView, ToTheEnd, TxnDb, TxnOptions};
 
 const STATISTICS: u64 = 5;
 const FORMAT: u8 = 1;
 /// How long a guess of a table's size is used: a query plans with it, no answer depends on it.
 const GUESS_LASTS: Duration = Duration::from_secs(5);
 /// Bytes of a row in files, keys and compression considered.
-const GUESSED_ROW: f64 = 60.0;
+pub(crate) const GUESSED_ROW: f64 = 60.0;
 
-/// By table and database.
-type Tables = FxHashMap<(Oid, Oid), Arc<TableStatistics>>;
+/// A table and its database.
+pub(crate) type TableId = (Oid, Oid);
+
+type Tables = FxHashMap<TableId, Arc<TableStatistics>>;
 
 /// The statistics of all tables, in memory. One per node.
 #[derive(Default)]
@@ -33,6 +35,8 @@ pub struct StatisticsStore {
     /// Rows by the first key byte string of a table, and when they were guessed.
     guesses: Mutex<FxHashMap<Vec<u8>, (Instant, f64)>>,
     version: AtomicU64,
+    /// Held from a commit to the change of `tables`, so that no writer fails for another.
+    writing: tokio::sync::Mutex<()>,
     pub(crate) tries: Tries,
 }
 
@@ -71,36 +75,62 @@ impl StatisticsStore {
             .cloned()
     }
 
-    /// Makes statistics durable and known to the planner.
+    /// The tables that have statistics.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = TableId> + use<> {
+        self.tables.load().keys().copied().collect::<Vec<_>>().into_iter()
+    }
+
+    /// Makes statistics durable and known to the planner, unless it has those of a later snapshot.
     pub async fn put(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,
         table: &TableDescriptor,
         statistics: TableStatistics,
     ) -> Result<()> {
-        let mut key = KeyWriter::table(STATISTICS, 0);
-        key.push_u32(table.oid.0, ColumnOrder::KEY);
-        key.push_u32(table.database.0, ColumnOrder::KEY);
-        let table = (table.oid, table.database);
         let mut value = vec![FORMAT];
         serde_json::to_writer(&mut value, &statistics)
             .map_err(|e| SqlError::internal(format!("statistics: {e}")))?;
-        let mut txn = db.begin(TxnOptions::default());
-        txn.start_statement();
-        txn.put(key.finish().into(), value.into());
-        let store = self.clone();
+        let (store, db, table) = (self.clone(), db.clone(), (table.oid, table.database));
         let put = async move {
+            let _alone = store.writing.lock().await;
+            let known = store.tables.load().get(&table).and_then(|known| known.read_at);
+            if known > statistics.read_at {
+                return Ok(());
+            }
+            let mut txn = db.begin(TxnOptions::default());
+            txn.start_statement();
+            txn.put(key_of(table), value.into());
             txn.commit().await.map_err(txn_error)?;
-            let statistics = Arc::new(statistics);
-            store.tables.rcu(|tables| {
-                let mut tables = Tables::clone(tables);
-                tables.insert(table, statistics.clone());
-                tables
-            });
-            store.version.fetch_add(1, Ordering::Release);
+            store.change(|tables| drop(tables.insert(table, Arc::new(statistics))));
             Ok(())
         };
         ToTheEnd::new(put).await
+    }
+
+    /// Forgets the statistics of tables that are gone.
+    pub(crate) async fn remove(self: &Arc<Self>, db: &Arc<TxnDb>, gone: Vec<TableId>) -> Result<()> {
+        if gone.is_empty() {
+            return Ok(());
+        }
+        let (store, db) = (self.clone(), db.clone());
+        let remove = async move {
+            let _alone = store.writing.lock().await;
+            let mut txn = db.begin(TxnOptions::default());
+            txn.start_statement();
+            gone.iter().for_each(|table| txn.delete(key_of(*table)));
+            txn.commit().await.map_err(txn_error)?;
+            store.change(|tables| gone.iter().for_each(|table| drop(tables.remove(table))));
+            Ok(())
+        };
+        ToTheEnd::new(remove).await
+    }
+
+    /// For who holds `writing`.
+    fn change(&self, change: impl FnOnce(&mut Tables)) {
+        let mut tables = Tables::clone(&self.tables.load());
+        change(&mut tables);
+        self.tables.store(Arc::new(tables));
+        self.version.fetch_add(1, Ordering::Release);
     }
 
     /// A number that changes with the statistics.
@@ -119,6 +149,13 @@ impl StatisticsStore {
         self.guesses.lock().insert(span.lo.clone(), (Instant::now(), rows));
         Ok(rows)
     }
+}
+
+fn key_of((table, database): TableId) -> Key {
+    let mut key = KeyWriter::table(STATISTICS, 0);
+    key.push_u32(table.0, ColumnOrder::KEY);
+    key.push_u32(database.0, ColumnOrder::KEY);
+    key.finish().into()
 }
 
 fn decode(value: &[u8]) -> Result<TableStatistics> {

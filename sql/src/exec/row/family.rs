@@ -79,7 +79,8 @@ pub(crate) async fn run(
             return Ok(Progress::Done(format!("SELECT {}", running.sent)));
         };
         let select = member.insert(family.member(next, &plan.catalog)?);
-        running.begin(select.read.as_ref().ok_or_else(without_read)?, view.clone(), &eval).await?;
+        let read = select.read.as_ref().ok_or_else(without_read)?;
+        running.begin(read, &cx.node.statistics, view.clone(), &eval).await?;
     }
 }
 

@@ -5,7 +5,8 @@ use crate::exec::access::read::{Cursor, whole_key};
 use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{Access, Bound, Plan, SelectPlan, TableRead};
+use crate::plan::{Access, Bound, Plan, SelectPlan, TableRead, Way};
+use crate::statistics::StatisticsStore;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
@@ -25,6 +26,8 @@ pub(crate) enum SelectState {
 
 pub(crate) struct Running {
     cursor: Option<Cursor>,
+    /// The one that the cursor takes.
+    way: Way,
     /// The table's row, then the output row: reused from row to row.
     values: Vec<Datum>,
     output: Vec<Datum>,
@@ -165,7 +168,7 @@ fn send_one(output: &[Datum], max_rows: Option<u64>, sink: &mut dyn RowSink) -> 
 async fn open(select: &SelectPlan, eval: &EvalContext<'_>, cx: &mut ExecContext<'_>) -> Result<Running> {
     let mut running = Running::new(select, eval)?;
     if let Some(read) = &select.read {
-        running.begin(read, cx.txn.view(cx.node), eval).await?;
+        running.begin(read, &cx.node.statistics, cx.txn.view(cx.node), eval).await?;
     }
     Ok(running)
 }
@@ -175,17 +178,19 @@ impl Running {
         let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
         let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
         let output = Vec::with_capacity(select.targets.len());
-        Ok(Running { cursor: None, values: vec![], output, skip, left, sent: 0 })
+        Ok(Running { cursor: None, way: None, values: vec![], output, skip, left, sent: 0 })
     }
 
     /// The next rows come from a table.
     pub(super) async fn begin(
         &mut self,
         read: &TableRead,
+        store: &StatisticsStore,
         view: ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<()> {
-        let cursor = self.cursor.insert(Cursor::open(read, view, eval).await?);
+        self.way = read.cheapest(store, &view, eval)?;
+        let cursor = self.cursor.insert(Cursor::open(read.by(self.way), view, eval).await?);
         if let Some(left) = self.left {
             cursor.expect_rows(left.saturating_add(self.skip));
         }
@@ -246,6 +251,7 @@ pub(super) async fn scan(
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
+    let read = read.by(running.way);
     let Running { cursor: Some(cursor), values, output, skip, left, sent, .. } = running else {
         return Err(SqlError::internal("select without cursor"));
     };

@@ -85,6 +85,11 @@ impl DatabaseUsage {
         by_oid.entry(relation).or_insert_with(|| Arc::new(RelationUsage::new(kind))).clone()
     }
 
+    /// The counters of a relation, if anything has asked for them.
+    pub(crate) fn counted(&self, relation: Oid) -> Option<Arc<RelationUsage>> {
+        self.relations.lock().by_oid.get(&relation).cloned()
+    }
+
     pub(crate) fn rows(&self) -> RowTotals {
         let relations = self.relations.lock();
         let mut totals = relations.former;

@@ -36,10 +36,22 @@ pub(crate) struct RelationUsage {
 pub(crate) struct Upkeep {
     /// `None`: what the stored statistics say.
     rows: Option<i64>,
+    /// How often the counts of changes have begun anew.
+    restarts: u64,
     pub(crate) analyzed: Option<i64>,
     pub(crate) analyzes: u64,
+    pub(crate) auto_analyzed: Option<i64>,
+    pub(crate) auto_analyzes: u64,
     pub(crate) vacuumed: Option<i64>,
     pub(crate) vacuums: u64,
+}
+
+/// The counts of changes at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Mark {
+    restarts: u64,
+    growth: u64,
+    modified: u64,
 }
 
 impl RelationUsage {
@@ -66,7 +78,9 @@ impl RelationUsage {
     }
 
     fn has_rows(&self, rows: i64) {
-        self.upkeep.lock().rows = Some(rows);
+        let mut upkeep = self.upkeep.lock();
+        upkeep.rows = Some(rows);
+        upkeep.restarts += 1;
         self.sums.clear(RelationCount::Growth as usize);
     }
 
@@ -77,10 +91,29 @@ impl RelationUsage {
 
     pub(crate) fn analyzed(&self, rows: i64) {
         self.has_rows(rows);
-        self.sums.clear(RelationCount::ModifiedSinceAnalyze as usize);
         let mut upkeep = self.upkeep.lock();
+        self.sums.clear(RelationCount::ModifiedSinceAnalyze as usize);
+        upkeep.restarts += 1;
         upkeep.analyzed = Some(now());
         upkeep.analyzes += 1;
+    }
+
+    pub(crate) fn mark(&self) -> Mark {
+        let upkeep = self.upkeep.lock();
+        let (growth, modified) =
+            (self.get(RelationCount::Growth), self.get(RelationCount::ModifiedSinceAnalyze));
+        Mark { restarts: upkeep.restarts, growth, modified }
+    }
+
+    /// The table had so many rows at the mark. What has changed since is still to be analyzed.
+    pub(crate) fn analyzed_automatically(&self, rows: i64, at: Mark) {
+        let mut upkeep = self.upkeep.lock();
+        if upkeep.restarts == at.restarts {
+            upkeep.rows = Some(rows - at.growth.cast_signed());
+            self.add(RelationCount::ModifiedSinceAnalyze, at.modified.wrapping_neg());
+        }
+        upkeep.auto_analyzed = Some(now());
+        upkeep.auto_analyzes += 1;
     }
 
     pub(crate) fn vacuumed(&self) {
@@ -91,8 +124,9 @@ impl RelationUsage {
     }
 
     pub(super) fn reset(&self) {
+        let mut upkeep = self.upkeep.lock();
         self.sums.clear_all();
-        *self.upkeep.lock() = Upkeep { rows: Some(0), ..Upkeep::default() };
+        *upkeep = Upkeep { rows: Some(0), restarts: upkeep.restarts + 1, ..Upkeep::default() };
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::expr::{is_volatile, ranges};
 use super::family::Families;
-use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
+use super::lateral::{inner_items, is_lateral, lateral_order};
 use super::locking::{Pins, column_type};
 use super::nullable::without_constants;
 use super::order::Sizes;
@@ -16,7 +16,9 @@ use crate::expr::{compile, table_function};
 use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
 };
-use crate::plan::{Access, Indexes, Reached, conjuncts_of, reach, rows_of, rows_passing, table_size};
+use crate::plan::{
+    Access, Contents, Indexes, Reached, Reader, conjuncts_of, reach, reach_cheapest, table_size,
+};
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
@@ -25,10 +27,6 @@ use datafusion::catalog::default_table_source::provider_as_source;
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
-
-/// Rows that an index may always name, and how many rows can be read in the time that one of its rows takes.
-const MOST_BY_INDEX: f64 = 10_000.0;
-const FETCH_COST: f64 = 20.0;
 
 /// What FROM needs to know of the query around it.
 pub(super) struct FromCx {
@@ -68,11 +66,9 @@ impl Lowerer {
                 let mut joined = vec![];
                 for item in items {
                     let rel = self.join_item(None, item, JoinKind::Cross, None, true, query, &mut cx)?;
-                    let mut ranges = vec![];
-                    ranges_of(item, &mut ranges);
-                    joined.push((rel, ranges));
+                    joined.push((rel, item));
                 }
-                self.join_in_order(joined, &mut cx.conjuncts, &cx.sizes)?
+                self.join_in_order(joined, query, &mut cx.conjuncts, &cx.sizes)?
             }
             None => {
                 let mut rel: Option<Rel> = None;
@@ -439,25 +435,16 @@ impl Lowerer {
         Ok(Rel { plan, scope })
     }
 
-    /// The way to a table's rows: not by an index that names a large part of them.
+    /// The cheapest way to a table's rows.
     pub(super) fn reach(
         &self,
         codec: &Arc<TableCodec>,
         range: FromIndex,
         conditions: &[Expr],
     ) -> Result<Reached> {
-        let reached = reach(codec, range, conditions, Indexes::All)?;
-        // Many candidates of an inverted index are fetched by a scan.
-        if reached.read.access.index().is_none() || matches!(reached.read.access, Access::Terms(_)) {
-            return Ok(reached);
-        }
-        let (env, client) = (&self.env, self.client.clone());
-        let (store, eval) = (&env.session.node.statistics, env.eval(&client));
-        let found = rows_passing(store, &env.view, codec, &reached.bounds, &eval)?;
-        match found > MOST_BY_INDEX && found * FETCH_COST > rows_of(store, &env.view, codec)? {
-            true => reach(codec, range, conditions, Indexes::Primary),
-            false => Ok(reached),
-        }
+        let (env, eval) = (&self.env, self.env.eval(&self.client));
+        let contents = Contents::of(&env.session.node.statistics, &env.view, codec, &eval)?;
+        reach_cheapest(codec, range, conditions, &contents, Reader::of_batches(&env.view))
     }
 
     /// Conditions of a scan in their order: those that cannot fail pass over whole columns; from the first

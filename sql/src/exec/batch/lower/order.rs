@@ -1,16 +1,21 @@
 //! The order of inner joins: the two items whose join gives the fewest rows come together first, then
 //! the next two, until one is left. Conditions are used where both of their sides are there.
+//!
+//! `derived`: the sizes of items that are not tables.
+
+mod derived;
 
 use super::expr::ranges;
+use super::lateral::ranges_of;
 use super::{Lowerer, Rel};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, JoinKind};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query};
 use crate::plan::TableSize;
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 use rustc_hash::FxHashMap;
 
-/// Rows of an item that nothing is known of: a subquery, a function.
+/// Rows of an item that nothing is known of, such as a function.
 const UNKNOWN_ROWS: f64 = 1000.0;
 
 pub(super) type Sizes = FxHashMap<FromIndex, TableSize>;
@@ -38,19 +43,23 @@ impl Lowerer {
     /// Joins all items; takes the conjuncts that became join conditions.
     pub(super) fn join_in_order(
         &mut self,
-        items: Vec<(Rel, Vec<FromIndex>)>,
+        items: Vec<(Rel, &FromItem)>,
+        query: &Query,
         conjuncts: &mut Vec<Expr>,
-        sizes: &Sizes,
+        tables: &Sizes,
     ) -> Result<Option<Rel>> {
-        let rows = |ranges: &[FromIndex]| match ranges {
-            [only] => sizes.get(only).map_or(UNKNOWN_ROWS, |size| size.passing.max(1.0)),
-            _ => UNKNOWN_ROWS,
-        };
-        let part = |(place, (rel, ranges)): (usize, (Rel, Vec<FromIndex>))| Part {
-            place,
-            rows: rows(&ranges),
-            rel,
-            ranges,
+        let all = if items.len() > 1 { self.all_sizes(&items, query, conjuncts, tables)? } else { None };
+        let sizes = all.as_ref().unwrap_or(tables);
+        let part = |(place, (rel, item)): (usize, (Rel, &FromItem))| {
+            let mut ranges = vec![];
+            ranges_of(item, &mut ranges);
+            let is_sized = all.is_some() || ranges.len() == 1;
+            Part {
+                place,
+                rows: if is_sized { derived::rows_of_item(item, sizes) } else { UNKNOWN_ROWS },
+                rel,
+                ranges,
+            }
         };
         let mut parts: Vec<Part> = items.into_iter().enumerate().map(part).collect();
         let edges: Vec<Edge> = conjuncts.iter().enumerate().filter_map(|(i, e)| edge(i, e)).collect();
@@ -81,6 +90,22 @@ impl Lowerer {
             !used.contains(&(at - 1))
         });
         Ok(parts.pop().map(|part| part.rel))
+    }
+
+    /// The sizes of the tables with those of the other items. `None`: all have few rows, whose order counts for more than their time.
+    fn all_sizes(
+        &self,
+        items: &[(Rel, &FromItem)],
+        query: &Query,
+        conjuncts: &[Expr],
+        tables: &Sizes,
+    ) -> Result<Option<Sizes>> {
+        let (mut all, mut ranges) = (tables.clone(), vec![]);
+        items.iter().for_each(|(_, item)| ranges_of(item, &mut ranges));
+        for range in ranges.into_iter().filter(|range| !tables.contains_key(range)) {
+            all.extend(self.size_of(range, query, conjuncts, 0)?.map(|size| (range, size)));
+        }
+        Ok(all.values().any(|size| size.all >= FEW_ROWS).then_some(all))
     }
 }
 
@@ -116,7 +141,8 @@ fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64
 }
 
 /// The share of all pairs of rows that equalities let through: one in as many as the side with more
-/// values has. Equalities over a whole unique key count together, as its rows are one of a kind.
+/// values has. Equalities over a whole unique key count together, as its rows are one of a kind; so
+/// do those over columns whose combinations were counted.
 fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
     let distinct = |c: ColumnRef| {
         let size = sizes.get(&c.range);
@@ -131,7 +157,13 @@ fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
         let whole = size.keys.iter().any(|key| !key.is_empty() && key.iter().all(equal));
         whole.then(|| 1.0 / size.all.max(1.0))
     });
-    by_key.fold(apart, f64::max)
+    let of_side = |(range, size): (&FromIndex, &TableSize)| {
+        let own = edges.iter().flat_map(|e| [e.left, e.right]).filter(|c| c.range == *range);
+        let own: Vec<i16> = own.map(|c| c.column).collect();
+        (own.len() == edges.len() && own.len() > 1 && !size.groups.is_empty()).then(|| size.combinations(own))
+    };
+    let by_group = sizes.iter().filter_map(of_side).reduce(f64::max).map(|most| 1.0 / most);
+    by_key.chain(by_group).fold(apart, f64::max)
 }
 
 fn edge(conjunct: usize, e: &Expr) -> Option<Edge> {

@@ -50,6 +50,7 @@ impl Search<'_, '_> {
                 let member = self.member(family, member)?;
                 let read = &member.read;
                 let wanted = if read.ordered { enough } else { u64::MAX };
+                let read = self.cheapest(read, row)?;
                 let mut cursor = Cursor::open(read, self.view.clone(), &self.over(row)).await?;
                 cursor.expect_rows(wanted);
                 let (begun, mut step) = (found.len(), wanted);

@@ -35,6 +35,7 @@ impl Search<'_, '_> {
         };
         // The table that gives the rows is read no further than is needed.
         let enough = if query.is_led { u64::MAX } else { enough };
+        let read = self.cheapest(read, row)?;
         let mut cursor = Cursor::open(read, self.view.clone(), &self.over(row)).await?;
         if enough < MOST_ROWS as u64 {
             cursor.expect_rows(enough);
@@ -144,6 +145,7 @@ impl Search<'_, '_> {
     ) -> Found<()> {
         let codec = &read.codec;
         let Access::Key(bounds) = &read.access else {
+            let read = self.cheapest(read, row)?;
             let mut cursor = Cursor::open(read, self.view.clone(), &self.over(row)).await?;
             while cursor.refill(codec).await? {
                 self.take(&mut cursor, (table, read), row, joined)?;
@@ -159,6 +161,11 @@ impl Search<'_, '_> {
             self.add_stored((table, read), row, (&key, &bytes), joined)?;
         }
         Ok(())
+    }
+
+    /// The way to a table's rows for the values that a row has so far.
+    pub(super) fn cheapest<'r>(&self, read: &'r TableRead, row: &Row) -> Result<&'r TableRead> {
+        Ok(read.by(read.cheapest(&self.cx.node.statistics, &self.view, &self.over(row))?))
     }
 
     /// The rows of a cursor's block.

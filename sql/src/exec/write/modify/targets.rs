@@ -7,7 +7,7 @@ use crate::exec::access::{Progress, shown_writer};
 use crate::exec::batch::{self as relational, BatchState};
 use crate::exec::row::select::passes;
 use crate::ir::GivenSlot;
-use crate::plan::{Access, TableRead, TargetQuery, TargetRows};
+use crate::plan::{Access, TableRead, TargetQuery, TargetRows, Way};
 use crate::table::system_value;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -17,7 +17,7 @@ use txn::{Key, Locked, Lookup, ReadView, WaitPolicy};
 pub(super) enum Targets {
     /// One row by its key.
     Key(Option<Key>),
-    Cursor(Box<Cursor>),
+    Cursor(Box<Cursor>, Way),
     Query {
         state: Box<BatchState>,
         ended: bool,
@@ -58,7 +58,8 @@ impl Targets {
             true => change.latest_view(),
             false => change.cx.txn.view(change.cx.node),
         };
-        Ok(Targets::Cursor(Box::new(Cursor::open(read, view, &change.eval).await?)))
+        let way = read.cheapest(&change.cx.node.statistics, &view, &change.eval)?;
+        Ok(Targets::Cursor(Box::new(Cursor::open(read.by(way), view, &change.eval).await?), way))
     }
 
     /// The next rows to change; `None` at the end.
@@ -142,7 +143,8 @@ impl Targets {
                 let passes = passes(read, &change.eval, &values)?;
                 Ok(Some(if passes { vec![(key, values)] } else { vec![] }))
             }
-            Targets::Cursor(cursor) => {
+            Targets::Cursor(cursor, way) => {
+                let read = read.by(*way);
                 let mut batch = vec![];
                 loop {
                     while let Some((key, row)) = cursor.next_in_block() {

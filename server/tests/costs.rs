@@ -1,0 +1,142 @@
+//! Ways to rows and executors that are chosen by cost, for the values of each execution. The counters of the indexes and
+//! EXPLAIN tell which were taken.
+
+use crate::support::{self, ask, one};
+use server::start::Server;
+use tokio_postgres::Client;
+
+const ROWS: usize = 60_000;
+
+/// Nine rows in ten have `kind` 0; the others have a kind of their own. `day` rises with the key, `plain` has no index.
+async fn start(dir: &std::path::Path) -> (Server, Client) {
+    let server = support::start(support::options(dir)).await;
+    let client = support::connect(&server).await;
+    let table = format!(
+        "create table t (id int primary key, kind int, day date, plain int) with (autovacuum_enabled = off);
+         insert into t select i, case when i % 10 = 0 then i else 0 end, date '2020-01-01' + i / 20, i * 7 % 1000
+         from generate_series(1, {ROWS}) i"
+    );
+    for step in [&table, "create index by_kind on t (kind)", "create index by_day on t (day)", "analyze t"] {
+        client.batch_execute(step).await.unwrap();
+    }
+    (server, client)
+}
+
+async fn plan(client: &Client, sql: &str) -> String {
+    ask(client, &format!("explain (costs off) {sql}")).await.unwrap().join("\n")
+}
+
+/// The answer, and the indexes that gave rows for it with their numbers.
+async fn through(client: &Client, sql: &str) -> (Vec<String>, String) {
+    ask(client, "select pg_stat_reset()").await.unwrap();
+    let answer = ask(client, sql).await.unwrap();
+    let used =
+        "select indexrelname, idx_tup_read from pg_stat_user_indexes where idx_tup_read > 0 order by 1";
+    (answer, ask(client, used).await.unwrap().join(" "))
+}
+
+async fn one_plan_takes_the_index_that_its_values_make_narrow(client: &Client) {
+    let condition = "kind = $1 and day between $2 and $3";
+    for (at, statement) in [
+        format!("select id from t where {condition}"),
+        format!("select id from t where {condition} order by -id"),
+        format!("update t set plain = plain where {condition} returning id"),
+    ]
+    .iter()
+    .enumerate()
+    {
+        ask(client, &format!("prepare p{at} (int, date, date) as {statement}")).await.unwrap();
+        let (mut rows, used) =
+            through(client, &format!("execute p{at} (0, '2020-01-11', '2020-01-11')")).await;
+        rows.sort();
+        let expected: Vec<String> = (200..220).filter(|id| id % 10 != 0).map(|id| id.to_string()).collect();
+        assert_eq!((rows, used.as_str()), (expected, "by_day|20"), "{statement}");
+        let (rows, used) = through(client, &format!("execute p{at} (70, '2020-01-01', '2030-01-01')")).await;
+        assert_eq!((rows, used.as_str()), (vec!["70".to_owned()], "by_kind|1"), "{statement}");
+    }
+    let shown =
+        plan(client, "select id from t where kind = 0 and day between '2020-01-11' and '2020-01-11'").await;
+    assert!(shown.contains("using by_day") && shown.contains("Filter: (kind = 0)"), "{shown}");
+}
+
+async fn a_wide_range_of_an_index_loses_against_a_scan(client: &Client) {
+    // Two rows in a hundred: too few to lose against a scan of rows, but not against one of columns.
+    let wide = "select count(*) from (select id from t where day >= '2021-01-01' and day < '2021-03-02' union select 0) s";
+    assert_eq!(through(client, wide).await, (vec!["1201".to_owned()], String::new()));
+    let narrow = wide.replace("2021-03-02", "2021-01-03");
+    assert_eq!(through(client, &narrow).await, (vec!["41".to_owned()], "by_day|40".to_owned()));
+    // No nested loop begins with the index either.
+    let sum = through(client, "select count(*), min(id) from t where day >= '2022-01-01'").await;
+    assert_eq!(sum, (vec!["45381|14620".to_owned()], String::new()));
+    assert!(plan(client, "delete from t where kind = 0").await.contains("Seq Scan"));
+    // The first rows are found sooner by the index, wherever they lie.
+    assert!(plan(client, "select id from t where kind = 0 limit 3").await.contains("using by_kind"));
+}
+
+async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
+    for (query, is_of_batches) in [
+        ("select * from t where plain = 5", true),
+        ("select * from t where plain = 5 order by id", true),
+        ("select * from t where id > 100 and plain = 5", true),
+        ("select * from t where plain = 5 limit 1", false),
+        ("select * from t where plain > 5", false),
+        ("select * from t where plain = 5 and random() < 2", false),
+    ] {
+        let mut shown = vec![];
+        let mut answers = vec![];
+        for executor in ["relational", "auto"] {
+            ask(client, &format!("set phantom.executor = {executor}")).await.unwrap();
+            let lines =
+                ask(client, &format!("explain (analyze, costs off, timing off, summary off) {query}")).await;
+            shown.push(lines.unwrap().join("\n").contains("Rows Removed by Filter"));
+            let mut rows = ask(client, query).await.unwrap();
+            rows.sort();
+            answers.push(rows);
+        }
+        assert!(answers[0] == answers[1] || query.contains("limit 1"), "{query}");
+        // Only the batch executor counts what its filters remove.
+        assert_eq!(shown, [true, is_of_batches], "{query}");
+    }
+    // A nested loop that gave up would have counted its rows too.
+    let read = "select seq_tup_read + idx_tup_fetch from pg_stat_user_tables";
+    for (query, most) in
+        [("* from t order by plain limit 10", ROWS), ("sum(plain) from t where id > 100", ROWS)]
+    {
+        through(client, &format!("select {query}")).await;
+        assert!(one(client, read).await.parse::<usize>().unwrap() <= most, "{query}");
+    }
+    // A cursor finds its rows again.
+    let cursor = "begin; declare c cursor for select id from t where plain = 5; move all in c";
+    client.batch_execute(cursor).await.unwrap();
+    assert_eq!(ask(client, "fetch backward 2 from c").await.unwrap(), ["59715", "58715"]);
+    ask(client, "commit").await.unwrap();
+}
+
+async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client) {
+    let small = "create table few as select i as id from generate_series(1, 3000) i";
+    for step in [small, "analyze few"] {
+        client.batch_execute(step).await.unwrap();
+    }
+    // The smallest join is that of `few` with the one row, not with the 60,000 groups.
+    let query = "select count(*) from (select id, count(*) from t group by id) groups, few, (select max(plain) as most from t) top
+                 where groups.id = few.id and few.id = top.most";
+    let shown = plan(client, query).await;
+    let depth =
+        |of: &str| shown.lines().find(|line| line.contains(of)).and_then(|line| line.find("->")).unwrap();
+    let joins = shown.lines().filter(|line| line.contains("Hash Cond")).collect::<Vec<_>>();
+    assert!(joins.len() == 2 && joins[1].contains("max(") && depth("on few") > 0, "{shown}");
+    assert_eq!(one(client, query).await, "1");
+}
+
+/// One table serves all: it takes longer to fill than they take.
+#[tokio::test(flavor = "multi_thread")]
+async fn ways_and_executors_are_chosen_by_cost() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, client) = start(dir.path()).await;
+    one_plan_takes_the_index_that_its_values_make_narrow(&client).await;
+    a_wide_range_of_an_index_loses_against_a_scan(&client).await;
+    many_rows_go_to_the_batch_executor_at_once(&client).await;
+    queries_in_from_have_their_sizes_in_the_order_of_joins(&client).await;
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -1,0 +1,192 @@
+//! The statistics of one column from a sample, by PostgreSQL's rules.
+
+use super::sample::Kept;
+use crate::Oid;
+use crate::catalog::key_kind;
+use crate::statistics::{ColumnStatistics, TARGET};
+use crate::types::{Datum, TypeRef, compare, output};
+use std::sync::OnceLock;
+
+/// Longer values are counted, not compared.
+const LONGEST: usize = 1024;
+
+/// How often the sample has a value.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Seen {
+    rows: usize,
+    /// Rows whose neighbour before them is not known to have it too.
+    beginnings: usize,
+    /// Stretches that have it, and the last of them.
+    stretches: usize,
+    last: Option<u64>,
+}
+
+impl Seen {
+    /// Rows come in the sample's order.
+    pub(super) fn add(&mut self, stretch: u64, repeats: bool) {
+        self.rows += 1;
+        self.beginnings += usize::from(!repeats);
+        self.stretches += usize::from(self.last.replace(stretch) != Some(stretch));
+    }
+}
+
+/// Of the column at a position, in a table of `rows`.
+pub(super) fn column_statistics(ty: TypeRef, column: usize, sample: &[Kept], rows: u64) -> ColumnStatistics {
+    let present =
+        sample.iter().map(|row| &row.values[column]).enumerate().filter(|(_, value)| !value.is_null());
+    let mut values: Vec<(usize, &Datum)> = present.collect();
+    let of_labels = matches!(values.first(), Some((_, Datum::Enum(_))));
+    let mut statistics = ColumnStatistics {
+        ty: if of_labels { TypeRef::of(Oid::TEXT) } else { ty },
+        of_labels,
+        null_fraction: share(sample.len() - values.len(), sample.len()),
+        width: (values.iter().map(|(_, value)| width(value)).sum::<usize>() / values.len().max(1)) as i32,
+        distinct: 0.0,
+        common: vec![],
+        bounds: vec![],
+        correlation: None,
+        values: OnceLock::new(),
+    };
+    values.retain(|(_, value)| width(value) <= LONGEST);
+    if values.is_empty() || !(of_labels || key_kind(ty.oid).is_some()) {
+        return statistics;
+    }
+    values.sort_by(|(_, a), (_, b)| compare(ty.oid, a, b));
+    statistics.correlation = correlation(&values);
+    let (mut different, mut seen) = (vec![], vec![]);
+    for same in values.chunk_by(|(_, a), (_, b)| compare(ty.oid, a, b).is_eq()) {
+        let mut own = Seen::default();
+        same.iter().for_each(|(at, _)| own.add(sample[*at].stretch, sample[*at].repeats(column)));
+        different.push(same[0].1);
+        seen.push(own);
+    }
+    let all = rows as f64;
+    let count = distinct(&seen, all * (1.0 - statistics.null_fraction));
+    // A column whose values are nearly all different grows with the table.
+    statistics.distinct = if count > 0.1 * all { -(count / all).min(1.0) } else { count };
+    let text = |value: &Datum| {
+        let mut text = vec![];
+        output(ty.oid, value, &Default::default(), &mut text);
+        String::from_utf8_lossy(&text).into_owned()
+    };
+    let common = common(&seen, values.len());
+    statistics.common =
+        common.iter().map(|at| (text(different[*at]), share(seen[*at].rows, sample.len()))).collect();
+    let others = (0..seen.len()).filter(|at| !common.contains(at)).map(|at| (different[at], seen[at].rows));
+    statistics.bounds = bounds(&others.collect::<Vec<_>>()).into_iter().map(text).collect();
+    statistics
+}
+
+fn share(part: usize, whole: usize) -> f64 {
+    part as f64 / whole.max(1) as f64
+}
+
+fn width(value: &Datum) -> usize {
+    match value {
+        Datum::Text(text) => text.len(),
+        Datum::Bytes(bytes) => bytes.len(),
+        Datum::Numeric(value) => 8 + 2 * value.digits.len(),
+        Datum::Array(array) => 24 + 8 * array.items.len(),
+        Datum::Bool(_) => 1,
+        Datum::Int2(_) => 2,
+        Datum::Int4(_) | Datum::Date(_) | Datum::Float4(_) | Datum::Oid(_) => 4,
+        Datum::Uuid(_) | Datum::Interval(_) => 16,
+        _ => 8,
+    }
+}
+
+/// The distinct values among `rows`, by Haas and Stokes' estimate as PostgreSQL uses it: d·n / (n - f1 + f1·n/N), where f1
+/// values were seen once. Neighbours that were picked together would make rare values look frequent: so it counts the places
+/// where a value begins, of which the sample has each with the same chance.
+pub(super) fn distinct(values: &[Seen], rows: f64) -> f64 {
+    let sum = |of: fn(&Seen) -> usize| values.iter().map(of).sum::<usize>() as f64;
+    let (sampled, n) = (sum(|seen| seen.rows), sum(|seen| seen.beginnings));
+    let (begun, once) = (sum(|seen| seen.beginnings.min(1)), sum(|seen| usize::from(seen.beginnings == 1)));
+    let found = values.len() as f64;
+    if rows <= sampled || n == 0.0 {
+        return found;
+    }
+    (begun * n / (n - once + once * sampled / rows)).clamp(found, rows).round()
+}
+
+/// Positions of the values that are clearly more frequent than the average, most frequent first.
+fn common(values: &[Seen], sampled: usize) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..values.len()).filter(|at| values[*at].stretches > 1).collect();
+    order.sort_by_key(|at| std::cmp::Reverse(values[*at].rows));
+    // When the sample shows few values, they are all there is.
+    if values.len() <= TARGET && order.len() == values.len() {
+        return order;
+    }
+    let average = sampled as f64 / values.len() as f64;
+    order.retain(|at| values[*at].rows as f64 > 1.25 * average);
+    order.truncate(TARGET);
+    order
+}
+
+/// At most `TARGET` + 1 values with the same number of rows between them.
+fn bounds<'a>(others: &[(&'a Datum, usize)]) -> Vec<&'a Datum> {
+    if others.len() < 2 {
+        return vec![];
+    }
+    let total: usize = others.iter().map(|(_, rows)| rows).sum();
+    let steps = TARGET.min(others.len() - 1);
+    let (mut at, mut seen) = (0, others[0].1);
+    (0..=steps)
+        .map(|step| {
+            let wanted = step * (total - 1) / steps;
+            while seen <= wanted {
+                at += 1;
+                seen += others[at].1;
+            }
+            others[at].0
+        })
+        .collect()
+}
+
+/// Pearson's correlation between the place of a row and the rank of its value.
+fn correlation(sorted: &[(usize, &Datum)]) -> Option<f64> {
+    let n = sorted.len() as f64;
+    let mut places: Vec<usize> = sorted.iter().map(|(at, _)| *at).collect();
+    places.sort_unstable();
+    let place = |at: usize| places.partition_point(|p| *p < at) as f64;
+    let product: f64 = sorted.iter().enumerate().map(|(rank, (at, _))| rank as f64 * place(*at)).sum();
+    let (sum, squares) = (n * (n - 1.0) / 2.0, n * (n - 1.0) * (2.0 * n - 1.0) / 6.0);
+    let spread = n * squares - sum * sum;
+    (spread > 0.0).then(|| (n * product - sum * sum) / spread)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(values: &[Datum], rows: u64) -> ColumnStatistics {
+        let alone = |(value, place): (&Datum, u64)| Kept {
+            drawn: 0,
+            place,
+            stretch: place,
+            bytes: 0,
+            values: vec![value.clone()],
+            repeats: vec![],
+        };
+        let sample: Vec<Kept> = values.iter().zip(0..).map(alone).collect();
+        column_statistics(TypeRef::of(Oid::INT4), 0, &sample, rows)
+    }
+
+    #[test]
+    fn a_key_grows_with_its_table_and_has_a_histogram() {
+        let values: Vec<Datum> = (0..1000).map(Datum::Int4).collect();
+        let found = of(&values, 50_000);
+        assert_eq!((found.distinct, found.common.len(), found.bounds.len()), (-1.0, 0, 101));
+        assert_eq!((found.bounds[0].as_str(), found.bounds[100].as_str()), ("0", "999"));
+        assert!(found.correlation.unwrap() > 0.999);
+    }
+
+    #[test]
+    fn few_values_are_all_common() {
+        let values: Vec<Datum> =
+            (0..1000).map(|i| if i % 4 == 3 { Datum::Null } else { Datum::Int4(i % 4) }).collect();
+        let found = of(&values, 1_000_000);
+        assert_eq!((found.distinct, found.null_fraction, found.bounds.len()), (3.0, 0.25, 0));
+        assert!(found.common.iter().all(|(_, share)| *share == 0.25));
+    }
+}

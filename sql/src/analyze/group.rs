@@ -1,0 +1,96 @@
+//! What CREATE STATISTICS asks for: how many combinations of values some columns have, and how far some of them determine another.
+
+use super::column::{Seen, distinct};
+use super::sample::Kept;
+use crate::catalog::ExtendedStatistics;
+use crate::plan::row_key;
+use crate::statistics::{Dependency, GroupStatistics};
+use crate::table::TableCodec;
+use rustc_hash::FxHashMap;
+use std::hash::Hash;
+
+/// For each row of the sample the number of its combination of values; they are counted from 0.
+type Numbers = Vec<u32>;
+
+/// `None`: there is nothing to find out, or a column's values cannot be compared.
+pub(super) fn group_statistics(
+    codec: &TableCodec,
+    asked: &ExtendedStatistics,
+    sample: &[Kept],
+    rows: u64,
+) -> Option<GroupStatistics> {
+    let columns = &asked.columns;
+    if columns.len() < 2 || sample.is_empty() {
+        return None;
+    }
+    let numbers = combinations(codec, columns, sample)?;
+    let members = |set: usize| -> Vec<i16> {
+        columns
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| set & (1_usize << *at) != 0)
+            .map(|(_, column)| *column)
+            .collect()
+    };
+    let mut sets: Vec<usize> = (1..numbers.len()).collect();
+    sets.sort_by_key(|set| (set.count_ones(), members(*set)));
+    let mut found = GroupStatistics::default();
+    for set in sets {
+        if asked.kinds.contains(&'d') && set.count_ones() > 1 {
+            found.distinct.push((members(set), distinct_of(&numbers[set], &members(set), sample, rows)));
+        }
+        for at in (0..columns.len()).filter(|at| asked.kinds.contains(&'f') && set & (1_usize << *at) == 0) {
+            let degree = degree(&numbers[set], &numbers[1 << at]);
+            if degree > 0.0 {
+                found.dependencies.push(Dependency { from: members(set), to: columns[at], degree });
+            }
+        }
+    }
+    Some(found)
+}
+
+/// By set of columns: each of them is a bit.
+fn combinations(codec: &TableCodec, columns: &[i16], sample: &[Kept]) -> Option<Vec<Numbers>> {
+    let mut all = vec![vec![0; sample.len()]];
+    for at in columns.iter().map(|column| *column as usize - 1) {
+        let key = |row: &Kept| {
+            let mut key = vec![];
+            row_key(&[(codec.column_type(at).oid, &row.values[at])], &mut key).ok().map(|()| key)
+        };
+        let own = numbered(sample.iter().map(key).collect::<Option<Vec<_>>>()?.into_iter());
+        let with_it: Vec<Numbers> = all.iter().map(|without| numbered(without.iter().zip(&own))).collect();
+        all.extend(with_it);
+    }
+    Some(all)
+}
+
+fn numbered<T: Eq + Hash>(values: impl Iterator<Item = T>) -> Numbers {
+    let mut known = FxHashMap::default();
+    let number = |value| {
+        let next = known.len() as u32;
+        *known.entry(value).or_insert(next)
+    };
+    values.map(number).collect()
+}
+
+fn count(numbers: &[u32]) -> usize {
+    numbers.iter().max().map_or(0, |most| *most as usize + 1)
+}
+
+fn distinct_of(numbers: &[u32], columns: &[i16], sample: &[Kept], rows: u64) -> f64 {
+    let mut seen = vec![Seen::default(); count(numbers)];
+    for (number, row) in numbers.iter().zip(sample) {
+        seen[*number as usize]
+            .add(row.stretch, columns.iter().all(|column| row.repeats(*column as usize - 1)));
+    }
+    distinct(&seen, rows as f64)
+}
+
+/// The share of the rows whose combination `from` goes with one value of `to` only.
+fn degree(from: &[u32], to: &[u32]) -> f64 {
+    let (mut first, mut agrees) = (vec![None; count(from)], vec![true; count(from)]);
+    for (from, to) in from.iter().zip(to) {
+        agrees[*from as usize] &= *first[*from as usize].get_or_insert(to) == to;
+    }
+    from.iter().filter(|from| agrees[**from as usize]).count() as f64 / from.len() as f64
+}

@@ -1,0 +1,83 @@
+//! `pg_stats_ext` and `pg_statistic_ext_data`: what ANALYZE found out for CREATE STATISTICS.
+
+use super::CatalogCx;
+use super::constraint::tables;
+use super::expression::Style;
+use super::policy::expressions;
+use crate::catalog::builtin::Row;
+use crate::catalog::builtin::value::{letter, name, named, oid, optional};
+use crate::catalog::{ExtendedStatistics, TableDescriptor, VirtualTable};
+use crate::privilege::is_subject;
+use crate::privilege::member::has_rights_of;
+use crate::statistics::{Dependency, GroupStatistics};
+use crate::types::Datum;
+use crate::{Oid, Result};
+
+/// Calls `row` for each statistics object that was analyzed, with its distinct counts and its dependencies. They tell of the
+/// contents: only the owner of the table sees them.
+fn each(
+    cx: &CatalogCx<'_>,
+    row: impl Fn(&TableDescriptor, &ExtendedStatistics, [Datum; 2]) -> Row,
+) -> Vec<Row> {
+    let (role, mut rows) = (cx.session.role, vec![]);
+    for table in tables(cx).into_iter().filter(|table| !table.statistics.is_empty()) {
+        let shows = has_rights_of(cx.catalog, role, table.owner) && !is_subject(cx.catalog, role, table);
+        let Some(statistics) = cx.statistics.and_then(|store| store.of(table)).filter(|_| shows) else {
+            continue;
+        };
+        for asked in &table.statistics {
+            rows.extend(statistics.groups.get(&asked.oid.0).map(|found| row(table, asked, texts(found))));
+        }
+    }
+    rows
+}
+
+/// As PostgreSQL prints `pg_ndistinct` and `pg_dependencies`.
+fn texts(found: &GroupStatistics) -> [Datum; 2] {
+    let list = |columns: &[i16]| columns.iter().map(i16::to_string).collect::<Vec<_>>().join(", ");
+    let object =
+        |items: Vec<String>| optional((!items.is_empty()).then(|| format!("{{{}}}", items.join(", "))));
+    let dependency = |it: &Dependency| format!("\"{} => {}\": {:.6}", list(&it.from), it.to, it.degree);
+    [
+        object(
+            found.distinct.iter().map(|(columns, count)| format!("\"{}\": {count}", list(columns))).collect(),
+        ),
+        object(found.dependencies.iter().map(dependency).collect()),
+    ]
+}
+
+pub(super) fn data(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    Ok(each(cx, |table, asked, [distinct, dependencies]| {
+        let known = [
+            ("stxoid", oid(asked.oid)),
+            ("stxdinherit", Datum::Bool(table.partitioned.is_some())),
+            ("stxdndistinct", distinct),
+            ("stxddependencies", dependencies),
+        ];
+        named(view, &known)
+    }))
+}
+
+pub(super) fn view(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
+    Ok(each(cx, |table, asked, [distinct, dependencies]| {
+        let columns = asked.columns.iter().filter_map(|number| table.column(*number));
+        let computed: Vec<Datum> =
+            expressions(&names, table, asked, Style::Plain).into_iter().map(Datum::text).collect();
+        let kinds = asked.kinds.iter().copied().chain((!computed.is_empty()).then_some('e'));
+        let known = [
+            ("schemaname", optional(names.schema(table.schema))),
+            ("tablename", name(&table.name)),
+            ("statistics_schemaname", optional(names.schema(asked.schema))),
+            ("statistics_name", name(&asked.name)),
+            ("statistics_owner", optional(names.role(asked.owner))),
+            ("attnames", Datum::array(Oid::NAME, columns.map(|column| name(&column.name)).collect())),
+            ("kinds", Datum::array(Oid::CHAR, kinds.map(letter).collect())),
+            ("exprs", if computed.is_empty() { Datum::Null } else { Datum::array(Oid::TEXT, computed) }),
+            ("inherited", Datum::Bool(table.partitioned.is_some())),
+            ("n_distinct", distinct),
+            ("dependencies", dependencies),
+        ];
+        named(view, &known)
+    }))
+}

@@ -1,0 +1,175 @@
+//! The share of a table's rows for which conditions are true.
+
+use super::{Contents, EQUAL, OTHER, UNEQUAL};
+use crate::Oid;
+use crate::bind::conjuncts_of;
+use crate::expr::compile;
+use crate::ir::{CastKind, Expr, ExprKind, rewrite};
+use crate::plan::table_read::{comparable, depends_on_rows, has_volatile};
+use crate::registry::Registry;
+use crate::statistics::ColumnStatistics;
+use crate::types::Datum;
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+/// What conditions say of one column's values.
+struct Asked<'e> {
+    /// The share of its narrowest equality.
+    equal: Option<f64>,
+    lower: Bound<Datum>,
+    upper: Bound<Datum>,
+    others: Vec<&'e Expr>,
+}
+
+impl Contents<'_> {
+    /// `conditions` are over the table alone. Those of one column are judged together; columns count as independent, but for
+    /// what CREATE STATISTICS has found.
+    pub(crate) fn share_passing(&self, conditions: &[&Expr]) -> f64 {
+        let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
+        for condition in conditions.iter().copied() {
+            match only_column(condition).filter(|column| self.column(*column).is_some()) {
+                Some(column) if !has_volatile(condition) => {
+                    by_column.entry(column).or_default().push(condition)
+                }
+                _ => share *= self.share_by_form(condition),
+            }
+        }
+        let mut equal = vec![];
+        for (column, conditions) in by_column {
+            let Some(known) = self.column(column) else { continue };
+            let asked = self.asked(known, column, &conditions);
+            match asked.equal {
+                Some(own) => equal.push((column, own)),
+                None => share *= self.share_of_column(known, &asked),
+            }
+        }
+        share * self.share_together(&equal)
+    }
+
+    fn asked<'e>(&self, known: &ColumnStatistics, column: i16, conditions: &[&'e Expr]) -> Asked<'e> {
+        let mut asked =
+            Asked { equal: None, lower: Bound::Unbounded, upper: Bound::Unbounded, others: vec![] };
+        let ty = self.codec.column_type(column as usize - 1).oid;
+        for condition in conditions.iter().copied() {
+            let mut is_equal =
+                |share: f64| asked.equal = Some(asked.equal.map_or(share, |own| own.min(share)));
+            let has_lower = !matches!(asked.lower, Bound::Unbounded);
+            let has_upper = !matches!(asked.upper, Bound::Unbounded);
+            match comparison(condition, ty).map(|(op, value)| (op, self.value_of(value))) {
+                Some(("=", value)) => is_equal(known.share_equal(value.as_ref(), self.rows)),
+                Some(("in", list)) => is_equal(self.share_listed(known, list.as_ref())),
+                Some((">", Some(value))) if !has_lower => asked.lower = Bound::Excluded(value),
+                Some((">=", Some(value))) if !has_lower => asked.lower = Bound::Included(value),
+                Some(("<", Some(value))) if !has_upper => asked.upper = Bound::Excluded(value),
+                Some(("<=", Some(value))) if !has_upper => asked.upper = Bound::Included(value),
+                _ => asked.others.push(condition),
+            }
+        }
+        asked
+    }
+
+    fn share_of_column(&self, known: &ColumnStatistics, asked: &Asked<'_>) -> f64 {
+        let between = match (asked.lower.as_ref(), asked.upper.as_ref()) {
+            (Bound::Unbounded, Bound::Unbounded) => 1.0,
+            (lower, upper) => known.share_between(lower, upper, self.rows).unwrap_or(UNEQUAL),
+        };
+        if asked.others.is_empty() {
+            return between;
+        }
+        let equal_to = asked.others.iter().filter_map(|e| self.single_values(e)).min();
+        let compiled = asked.others.iter().map(|e| compile(e, &|_| Some(0)).ok()).collect::<Option<Vec<_>>>();
+        let tested = compiled.and_then(|all| {
+            known.share_passing(self.rows, equal_to, |value| {
+                let row = std::slice::from_ref(value);
+                all.iter().try_fold(true, |passes, next| Ok(passes && next.passes(self.eval, row)?))
+            })
+        });
+        between * tested.unwrap_or_else(|| asked.others.iter().map(|e| self.share_by_form(e)).product())
+    }
+
+    fn share_by_form(&self, condition: &Expr) -> f64 {
+        let of = |part: &Expr| self.share_passing(&conjuncts_of(part));
+        if let Some(values) = self.single_values(condition) {
+            return (EQUAL * values as f64).min(1.0);
+        }
+        match &condition.kind {
+            ExprKind::And(_) => of(condition),
+            ExprKind::Or(any) => 1.0 - any.iter().map(|arm| 1.0 - of(arm)).product::<f64>(),
+            ExprKind::Not(inner) => 1.0 - of(inner),
+            ExprKind::Call { operator, .. } => match operator_name(*operator) {
+                "<" | "<=" | ">" | ">=" => UNEQUAL,
+                "<>" => 1.0 - EQUAL,
+                _ => OTHER,
+            },
+            ExprKind::RowCompare { .. } => UNEQUAL,
+            _ => OTHER,
+        }
+    }
+
+    /// How many values an equality, or a list of them, names.
+    fn single_values(&self, e: &Expr) -> Option<usize> {
+        match &e.kind {
+            ExprKind::Call { operator, .. } if operator_name(*operator) == "=" => Some(1),
+            ExprKind::ArrayOp { operator, all: false, array, .. } if operator_name(*operator) == "=" => {
+                match self.value_of(array) {
+                    Some(Datum::Array(list)) => Some(list.items.len()),
+                    _ => Some(1),
+                }
+            }
+            _ => None,
+        }
+    }
+
+    fn value_of(&self, e: &Expr) -> Option<Datum> {
+        if depends_on_rows(e) {
+            return None;
+        }
+        self.value(&compile(e, &|_| None).ok()?)
+    }
+}
+
+fn operator_name(operator: Oid) -> &'static str {
+    Registry::get().operator(operator).map_or("", |row| row.name)
+}
+
+/// The column of the table that a condition reads, if it reads no other.
+fn only_column(condition: &Expr) -> Option<i16> {
+    let mut first = None;
+    condition.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind {
+            first = first.or(Some(column.column));
+        }
+    });
+    let is_other = |e: &Expr| matches!(&e.kind, ExprKind::Column(column) if Some(column.column) != first);
+    first.filter(|_| !rewrite::any(condition, &is_other))
+}
+
+/// `column op value` with a value that compares as those of the column's type `ty`; the op of `= ANY` is "in".
+fn comparison(condition: &Expr, ty: Oid) -> Option<(&'static str, &Expr)> {
+    let (op, value, of_value) = match &condition.kind {
+        ExprKind::Call { operator, args, .. } => match (&args[..], operator_name(*operator)) {
+            ([left, right], op) if is_column(left) => (op, right, right.ty.oid),
+            ([left, right], op) if is_column(right) => {
+                let sides = [("=", "="), ("<", ">"), ("<=", ">="), (">", "<"), (">=", "<=")];
+                (sides.into_iter().find(|(own, _)| *own == op)?.1, left, left.ty.oid)
+            }
+            _ => return None,
+        },
+        ExprKind::ArrayOp { operator, all: false, left, array, .. }
+            if operator_name(*operator) == "=" && is_column(left) =>
+        {
+            // An array of a type of the user's is compared with that type only.
+            ("in", &**array, Registry::get().type_by_oid(array.ty.oid).map_or(ty, |row| row.elem))
+        }
+        _ => return None,
+    };
+    (comparable(ty, of_value) && !depends_on_rows(value)).then_some((op, value))
+}
+
+fn is_column(e: &Expr) -> bool {
+    match &e.kind {
+        ExprKind::Column(_) => true,
+        ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => is_column(arg),
+        _ => false,
+    }
+}
