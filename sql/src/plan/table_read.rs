@@ -31,6 +31,13 @@ struct Part<'a> {
     never_null: bool,
 }
 
+impl Part<'_> {
+    /// Whether keys lie in the order of their values. That of a `"char"` is its text, with a backslash above 127.
+    fn is_in_order(&self) -> bool {
+        self.ty != Oid::CHAR
+    }
+}
+
 #[derive(Clone, Copy)]
 enum PartSource<'a> {
     Column(usize),
@@ -306,7 +313,7 @@ impl Chooser<'_> {
             if parts[..bound].iter().any(|part| sorts(key, part)) {
                 continue;
             }
-            let Some(part) = free.next().filter(|part| sorts(key, part)) else {
+            let Some(part) = free.next().filter(|part| part.is_in_order() && sorts(key, part)) else {
                 return (false, Direction::Forward);
             };
             let Some(way) = way(key, part.order) else { return (false, Direction::Forward) };

@@ -102,6 +102,9 @@ impl Chooser<'_> {
                 consumed.push(eq.conjunct);
                 continue;
             }
+            if !part.is_in_order() {
+                break;
+            }
             self.row_edges(&parts[at..], &mut range, &mut consumed)?;
             for c in comparisons.iter().filter(|c| self.is(c.operand, part)) {
                 if let Some(end) = range.free_end(c.op) {
@@ -133,6 +136,7 @@ impl Chooser<'_> {
             let fits = |((operand, value), part): &((&Expr, &Expr), &Part<'_>)| {
                 self.is(operand, part)
                     && comparable(self.type_of(operand), value.ty.oid)
+                    && part.is_in_order()
                     && part.order.sort == parts[0].order.sort
             };
             let fitting = operands.iter().zip(values).zip(parts).take_while(fits);
