@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 
 use super::changes::{self, Change, SHRINK};
 use super::judge::Tally;
-use super::queries::query;
+use super::queries::{query, whole_rows};
 use super::session::Session;
 use super::table::{Table, pick};
 use crate::launch::running::Running;
@@ -65,7 +65,9 @@ impl<'a> Life<'a> {
             life.create()?;
         }
         life.old.iter_mut().try_for_each(|session| session.run(BEGIN))?;
-        life.ask_now()?;
+        // Nothing is in memory yet: this reads every byte that a crash or damage has left.
+        let all = whole_rows(&life.world.table, "true");
+        life.world.tally.judge(node, &mut life.old[0], &all)?;
         Ok(life)
     }
 

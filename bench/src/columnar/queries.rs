@@ -13,10 +13,7 @@ pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
     let column = table.any_column(random);
     let (name, compare) = (&column.name, column.of.compare());
     match random.random_range(0..20) {
-        0 => {
-            let all: Vec<&str> = table.columns.iter().map(|column| column.name.as_str()).collect();
-            format!("SELECT id, g, v, md5(pad), {} FROM t WHERE {filter}", all.join(", "))
-        }
+        0 => whole_rows(table, &filter),
         1 => format!("SELECT count(*) FROM t WHERE {filter}"),
         2..6 => format!("SELECT {} FROM t WHERE {filter}", several(table, random, aggregate)),
         6..8 if compare >= Compare::Equality => {
@@ -46,6 +43,12 @@ pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
         }
         _ => format!("SELECT id, {} FROM t WHERE {filter}", several(table, random, value)),
     }
+}
+
+/// Every column of the rows that pass a condition.
+pub(super) fn whole_rows(table: &Table, filter: &str) -> String {
+    let all: Vec<&str> = table.columns.iter().map(|column| column.name.as_str()).collect();
+    format!("SELECT id, g, v, md5(pad), {} FROM t WHERE {filter}", all.join(", "))
 }
 
 fn several(table: &Table, random: &mut StdRng, one: fn(&Table, &mut StdRng) -> String) -> String {

@@ -13,7 +13,7 @@ use rand::{Rng, SeedableRng};
 use super::judge::Tally;
 use super::life::{Life, World};
 use super::session::{Session, is_conflict};
-use super::table::{GAP, Table};
+use super::table::{GAP, Table, pick};
 use super::types::DEFINITIONS;
 use crate::analytics::stage::connect;
 use crate::launch::phantomdb::Phantomdb;
@@ -25,6 +25,8 @@ use crate::turns::beside;
 const START_ARGUMENTS: [&str; 3] = ["--memory=128MiB", "--range-size=256KiB", "--gc-ttl=1s"];
 /// Between two statements of the writer in the background.
 const WRITER_PAUSE: Duration = Duration::from_millis(20);
+/// Of so many damaged segments a query reads one before it is made again.
+const DAMAGED_SURELY_MET: usize = 30;
 
 #[derive(Args)]
 pub struct Sizes {
@@ -34,7 +36,7 @@ pub struct Sizes {
     /// Queries to compare.
     #[arg(long, default_value_t = 100_000)]
     queries: u64,
-    /// Starts of the server. Between two it is shut down or killed, and every other time segments are damaged.
+    /// Starts of the server. Between two it is killed, or, every other time, shut down and its segments damaged.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..))]
     starts: u64,
     /// Rows that a table is filled with. From 50,000 on queries run on several threads.
@@ -54,26 +56,32 @@ pub fn run(sizes: &Sizes, seed: u64, place: &Path) -> Result<(), String> {
     Session::open("main", node.target(), &script)?.run(DEFINITIONS)?;
     let random = StdRng::seed_from_u64(seed);
     let mut world = World { random, table: Table::new(sizes.rows), tally: Tally::default() };
-    let mut damaged = 0;
+    let (mut damaged, mut noticed) = (0, 0);
     for start in 1..=sizes.starts {
         live(sizes, &mut world, &node, &script, sizes.queries * start / sizes.starts)?;
-        let ranges = node.metrics()?.count("phantomdb_ranges")?;
-        say(&format!("start {start}, {ranges} ranges, {damaged} segments damaged: {}", world.tally));
+        let metrics = node.metrics()?;
+        let ranges = metrics.count("phantomdb_ranges")?;
+        noticed += metrics.count("phantomdb_columnar_segments_damaged_total")?;
+        let tally = &world.tally;
+        say(&format!("start {start}, {ranges} ranges, {noticed} of {damaged} damaged segments met: {tally}"));
         if start == sizes.starts {
             break;
         }
-        let is_killed = world.random.random_bool(0.6);
-        if is_killed {
-            kill_at_work(&mut world, &mut node, &script)?
+        let end = if start.is_multiple_of(2) {
+            // Only segments that are up to date will be read.
+            Session::open("main", node.target(), &script)?.run("ANALYZE t")?;
+            node.stop()?;
+            damaged += damage(node.data_dir(), &mut world.random).map_err(|error| error.to_string())?;
+            "shutdown, segments damaged"
         } else {
-            node.stop()?
+            kill_at_work(&mut world, &mut node, &script)?;
+            "kill -9"
         };
-        let hit = if start % 2 == 0 { damage(node.data_dir(), &mut world.random) } else { Ok(0) };
-        let hit = hit.map_err(|error| format!("damaging segments: {error}"))?;
-        damaged += hit;
-        let end = if is_killed { "kill -9" } else { "shutdown" };
-        writeln!(&script, "-- {end}, {hit} segments damaged, start").map_err(|error| error.to_string())?;
+        writeln!(&script, "-- {end}").map_err(|error| error.to_string())?;
         node.revive()?;
+    }
+    if damaged >= DAMAGED_SURELY_MET && noticed == 0 {
+        return Err(format!("no query met any of {damaged} damaged segments"));
     }
     world.tally.check()
 }
@@ -102,7 +110,9 @@ fn live(sizes: &Sizes, world: &mut World, node: &Running, script: &File, until: 
 fn kill_at_work(world: &mut World, node: &mut Running, script: &File) -> Result<(), String> {
     let mut session = Session::open("main", node.target(), script)?;
     session.change(&world.change())?;
-    for sql in ["UPDATE t SET v = v + 1 WHERE g < 3", "ANALYZE t"] {
+    // A few changed rows stay marked in their segments; many make new segments.
+    let update = format!("UPDATE t SET v = v + 1 WHERE id % {} = 0", pick(&mut world.random, &[3, 50, 200]));
+    for sql in [update.as_str(), "ANALYZE t"] {
         session.send(sql).map_err(|error| error.to_string())?;
     }
     std::thread::sleep(Duration::from_micros(world.random.random_range(0..30_000)));
