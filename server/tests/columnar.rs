@@ -199,7 +199,7 @@ async fn damaged_segments_are_read_from_the_rows_and_made_again() {
 async fn a_large_table_that_is_scanned_gets_a_copy_without_its_wide_column() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = start(dir.path()).await;
-    run(&client, "create table t as select i as id, i % 7 as g from generate_series(1, 150000) i").await;
+    run(&client, "create table t as select i as id, md5(i::text) || md5(i || 'x') as s from generate_series(1, 150000) i").await;
     until_read(&client, |segments| segments == 3).await;
     run(&client, "create table w with (columnar = on) as select i, repeat(md5(i::text), 8000) as wide from generate_series(1, 40) i").await;
     run(&client, "analyze w").await;
