@@ -182,6 +182,7 @@ async fn indexes_are_built_beside_a_writer() {
         create_indexes(&client, "concurrently").await;
         run(&client, "reindex index concurrently by_note").await;
         run(&client, "alter table doc alter kind type int8").await;
+        run(&client, "alter table doc set access method btree").await;
         is_built.set(true);
     };
     tokio::join!(writing, building);
@@ -247,6 +248,34 @@ async fn only_rows_with_all_terms_are_fetched() {
         "500"
     );
     assert_eq!(named_by(&client, "wide_terms").await, 0);
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_transaction_finds_its_own_entries() {
+    let (_dir, server, client) = started().await;
+    run(&client, "create table long (id int primary key, tags int[]); create index on long using gin (tags)")
+        .await;
+    run(&client, "begin").await;
+    // More entries than go through a transaction's buffer.
+    let tags = |id: usize| (id..id + 100).map(|tag| tag.to_string()).collect::<Vec<_>>().join(",");
+    let lines: String = (0..1500).map(|id| format!("{id}\t{{{}}}\n", tags(id))).collect();
+    let mut sink = Box::pin(client.copy_in("copy long from stdin").await.unwrap());
+    sink.send(bytes::Bytes::from(lines)).await.unwrap();
+    sink.as_mut().finish().await.unwrap();
+    drop(sink);
+    let search = "select id from long where tags @> '{700,797}'";
+    for (change, found) in [
+        ("savepoint loaded", "698 699 700"),
+        ("delete from long where id = 699; update long set tags = tags || 700 where id = 710", "698 700 710"),
+        ("rollback to loaded; update long set tags = '{700}' where id = 698", "699 700"),
+        ("commit", "699 700"),
+    ] {
+        run(&client, change).await;
+        assert_eq!(run(&client, search).await, found, "{change}");
+    }
+    assert_eq!(named_by(&client, "long_tags_idx").await, 10);
     drop(client);
     server.shutdown().await.unwrap();
 }
