@@ -28,7 +28,7 @@ pub(crate) mod depend;
 pub(crate) mod expression;
 pub(crate) mod extension;
 pub(crate) mod group_statistics;
-mod index;
+pub(crate) mod index;
 pub(crate) mod information_schema;
 mod jobs;
 mod kept;
