@@ -13,7 +13,7 @@ use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, SortKey};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, SortKey, rewrite};
 use crate::registry::{Registry, Volatility};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
@@ -64,12 +64,13 @@ pub(crate) fn choose(
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
     let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by, indexes: Indexes::All };
     let (planned, others) = chooser.planned(limited)?;
-    let mut read = chooser.read(planned, limited, wanted)?;
+    let guards = chooser.guards(&planned);
+    let mut read = chooser.read(planned, &[], limited, wanted)?;
     for other in others {
         let is_narrow =
             other.score > 0 || chooser.is_partial(&other.access) || other.access.index().is_none();
         if is_narrow && (!read.ordered || chooser.order(&other.access).0) {
-            let rival = chooser.read(other, limited, read.wanted.clone())?;
+            let rival = chooser.read(other, &guards, limited, read.wanted.clone())?;
             read.rivals.push(rival);
         }
     }
@@ -92,7 +93,7 @@ pub(crate) fn reach(
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
     let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes };
-    Ok(chooser.reach(chooser.planned(false)?.0, false, vec![]))
+    Ok(chooser.reach(chooser.planned(false)?.0, &[], false, vec![]))
 }
 
 /// As `reach`, by the way that costs least for these very values.
@@ -126,8 +127,10 @@ fn reach_by(
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
     let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All };
     let (planned, mut others) = chooser.planned(false)?;
-    let choice = other(&planned, &others).map_or(planned, |at| others.swap_remove(at));
-    Ok(chooser.reach(choice, false, vec![]))
+    Ok(match other(&planned, &others) {
+        Some(at) => chooser.reach(others.swap_remove(at), &chooser.guards(&planned), false, vec![]),
+        None => chooser.reach(planned, &[], false, vec![]),
+    })
 }
 
 struct Chooser<'a> {
@@ -146,9 +149,16 @@ struct Choice {
 }
 
 impl Chooser<'_> {
+    /// The conjuncts that the planned way answers and that cannot fail. Another way asks them first: a statement must not
+    /// begin to meet errors in rows that it does not want when statistics change.
+    fn guards(&self, planned: &Choice) -> Vec<usize> {
+        let is_harmless = |at: &usize| !rewrite::any(self.conjuncts[*at], &|part| !part.is_leakproof());
+        planned.consumed.iter().copied().filter(is_harmless).collect()
+    }
+
     /// With its filters.
-    fn read(&self, choice: Choice, limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
-        let Reached { mut read, rest, .. } = self.reach(choice, limited, wanted);
+    fn read(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Result<TableRead> {
+        let Reached { mut read, rest, .. } = self.reach(choice, first, limited, wanted);
         read.recheck = if rest.len() == self.conjuncts.len() { None } else { self.whole_filter()? };
         read.filter = match rest.len() {
             0 => None,
@@ -158,12 +168,14 @@ impl Chooser<'_> {
         Ok(read)
     }
 
-    fn reach(&self, choice: Choice, limited: bool, wanted: Vec<usize>) -> Reached {
+    fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
         let (ordered, direction) = self.order(&access);
         let rest = (0..self.conjuncts.len())
             .filter(|at| matches!(access, Access::Terms(_)) || !consumed.contains(at));
-        let rest = rest.map(|at| self.conjuncts[at].clone()).collect();
+        let mut rest: Vec<usize> = rest.collect();
+        rest.sort_by_key(|at| !first.contains(at));
+        let rest = rest.into_iter().map(|at| self.conjuncts[at].clone()).collect();
         // In the order of the key's columns; one condition may bound both ends.
         consumed.dedup();
         let bounds = consumed.iter().map(|at| self.conjuncts[*at].clone()).collect();

@@ -64,7 +64,9 @@ impl Condition {
         match self {
             Condition::Asks { column, class, operator, operand } => {
                 let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
-                class.search(*column, *operator, &operand.eval(eval, &[])?, &threshold)
+                // Whether its error is due, the filter tells.
+                let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
+                class.search(*column, *operator, &operand, &threshold)
             }
             Condition::All(parts) => each(parts).map(Search::all),
             Condition::Any(parts) => each(parts).map(Search::any),

@@ -89,7 +89,8 @@ impl IndexExpr {
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<IndexExpr> {
-        let bound = bind_stored_expr(catalog, text, Some(table), want)?;
+        let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
+        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
         let width = table.columns.len();
         let slot = |column: i16| usize::try_from(column).ok()?.checked_sub(1).filter(|slot| *slot < width);
         let compiled = compile(&bound, &|c| slot(c.column))?;

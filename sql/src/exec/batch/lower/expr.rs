@@ -43,6 +43,7 @@ impl Lowerer {
         Ok(match &e.kind {
             ExprKind::Column(column) => Some(DfExpr::Column(scope.get(*column)?.column.clone())),
             ExprKind::Const(value) => Some(DfExpr::Literal(scalar(value, e.ty.oid)?, None)),
+            ExprKind::And(items) | ExprKind::Or(items) if has_two_lists(items) => None,
             ExprKind::And(items) | ExprKind::Or(items) => {
                 let mut all = vec![];
                 for item in items {
@@ -317,10 +318,26 @@ fn padded_width(e: &Expr) -> Option<usize> {
     usize::try_from(e.ty.typmod - 4).ok().filter(|width| padded && *width > 0)
 }
 
+/// DataFusion's optimizer joins lists over one value, and forgets that it may be null.
+fn has_two_lists(items: &[Expr]) -> bool {
+    let listed = |e: &Expr| {
+        let e = if let ExprKind::Not(inner) = &e.kind { &**inner } else { e };
+        match &e.kind {
+            ExprKind::ArrayOp { left, .. } => rewrite::fingerprint(left).ok(),
+            _ => None,
+        }
+    };
+    let all: Vec<String> = items.iter().filter_map(listed).collect();
+    all.iter().collect::<rustc_hash::FxHashSet<_>>().len() < all.len()
+}
+
 /// A constant as such a column would hold it; one that is longer equals none of its values.
 fn padded(value: &Datum, width: usize) -> Datum {
     match value {
-        Datum::Text(text) => Datum::text(format!("{:width$}", text.trim_end_matches(' '))),
+        Datum::Text(text) => {
+            let text = text.trim_end_matches(' ');
+            Datum::text(text.to_owned() + &" ".repeat(width.saturating_sub(text.chars().count())))
+        }
         other => other.clone(),
     }
 }
