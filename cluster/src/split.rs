@@ -10,8 +10,8 @@ use crate::Result;
 
 /// Bytes of a bound that are looked at behind what both have in common.
 const DIGITS: usize = 8;
-/// Halvings at most: each decides one bit of the digits.
-const TRIES: usize = DIGITS * 8;
+/// How often the search goes on behind its digits: the rows of one table may differ only there.
+const ROUNDS: usize = 4;
 /// Neither side may be lighter than this part of the whole: a quarter.
 const LIGHTEST: u64 = 4;
 
@@ -22,27 +22,52 @@ pub(crate) fn choose(engine: &AnyEngine, span: &Span, most: u64) -> Result<Optio
         return Ok(None);
     }
     let Some(span) = occupied(engine, span)? else { return Ok(None) };
-    let below = |key: &[u8]| engine.approx_bytes(&Span { lo: span.lo.clone(), hi: key.to_vec() });
-    let (common, mut low, mut high) = digits(&span);
-    let mut best: Option<(u64, Vec<u8>)> = None;
-    for _ in 0..TRIES {
-        let middle = low + (high - low) / 2;
-        if middle == low {
-            break;
+    let (mut window, mut search) = (span.clone(), Search { engine, span, half: whole / 2, best: None });
+    for _ in 0..ROUNDS {
+        let rest = search.halve(&window)?;
+        if let Some((_, key)) = search.best.take_if(|(off, _)| *off <= whole / 2 - whole / LIGHTEST) {
+            return Ok(Some(key));
         }
-        let from = [&span.lo[..common], &middle.to_be_bytes()].concat();
-        let Some(key) = first_key(engine, &Span { lo: from, hi: span.hi.clone() })? else {
-            high = middle;
-            continue;
-        };
-        let left = below(&key)?;
-        let off = left.abs_diff(whole / 2);
-        if key > span.lo && best.as_ref().is_none_or(|(least, _)| off < *least) {
-            best = Some((off, key));
-        }
-        if left < whole / 2 { low = middle } else { high = middle }
+        let Some(narrower) = occupied(engine, &rest)? else { break };
+        window = narrower;
     }
-    Ok(best.filter(|(off, _)| *off <= whole / 2 - whole / LIGHTEST).map(|(_, key)| key))
+    Ok(None)
+}
+
+/// Looks for the key of `span` that has `half` its bytes before it.
+struct Search<'e> {
+    engine: &'e AnyEngine,
+    span: Span,
+    half: u64,
+    /// The nearest so far, and by how many bytes it misses.
+    best: Option<(u64, Vec<u8>)>,
+}
+
+impl Search<'_> {
+    /// Halves a window around the middle as far as its digits tell keys apart; answers what is left of it.
+    fn halve(&mut self, window: &Span) -> Result<Span> {
+        let ((common, mut low, mut high), mut rest) = (digits(window), window.clone());
+        while high - low > 1 {
+            let middle = low + (high - low) / 2;
+            let from = [&window.lo[..common], &middle.to_be_bytes()].concat();
+            let Some(key) = first_key(self.engine, &Span { lo: from.clone(), hi: self.span.hi.clone() })?
+            else {
+                (high, rest.hi) = (middle, from);
+                continue;
+            };
+            let left = self.engine.approx_bytes(&Span { lo: self.span.lo.clone(), hi: key.clone() })?;
+            let off = left.abs_diff(self.half);
+            if key > self.span.lo && self.best.as_ref().is_none_or(|(least, _)| off < *least) {
+                self.best = Some((off, key.clone()));
+            }
+            if left < self.half {
+                (low, rest.lo) = (middle, key);
+            } else {
+                (high, rest.hi) = (middle, from);
+            }
+        }
+        Ok(rest)
+    }
 }
 
 /// The span from its first key to behind its last one.
@@ -109,6 +134,11 @@ mod tests {
             engine((0..100).map(|row| (key(7, row), 10)).chain((0..50).map(|row| (key(9, row), 1000))));
         let cut = choose(&uneven, &all, 10_000).unwrap().unwrap();
         assert!((key(9, 10)..key(9, 40)).contains(&cut), "{cut:?}");
+        let far = storage::key::BTREE_SIDS + 7;
+        let behind_digits =
+            engine([(key(1, 0), 10)].into_iter().chain((0..1000).map(|row| (key(far, row), 100))));
+        let cut = choose(&behind_digits, &all, 10_000).unwrap().unwrap();
+        assert!((key(far, 400)..key(far, 600)).contains(&cut), "{cut:?}");
         let one = engine([(key(7, 1), 100_000)].into_iter());
         assert_eq!(choose(&one, &all, 10).unwrap(), None, "one key cannot be cut");
     }
