@@ -63,7 +63,8 @@ async fn tables_of_both_stores_come_back() {
         "CREATE TABLE jobs USING btree AS SELECT generate_series(1, 100) n; CREATE TABLE done (n int)";
     client.batch_execute(tables).await.unwrap();
     schedule(&client, &desk.path("backups")).await;
-    let work = "WITH taken AS (DELETE FROM jobs WHERE n <= 10 RETURNING n) INSERT INTO done TABLE taken";
+    let work =
+        "WITH taken AS (DELETE FROM jobs WHERE n <= 10 RETURNING n) INSERT INTO done SELECT n FROM taken";
     client.batch_execute(work).await.unwrap();
     archived(&client).await;
     server.kill();
