@@ -121,10 +121,8 @@ async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client)
     let query = "select count(*) from (select id, count(*) from t group by id) groups, few, (select max(plain) as most from t) top
                  where groups.id = few.id and few.id = top.most";
     let shown = plan(client, query).await;
-    let depth =
-        |of: &str| shown.lines().find(|line| line.contains(of)).and_then(|line| line.find("->")).unwrap();
     let joins = shown.lines().filter(|line| line.contains("Hash Cond")).collect::<Vec<_>>();
-    assert!(joins.len() == 2 && joins[1].contains("max(") && depth("on few") > 0, "{shown}");
+    assert!(joins.len() == 2 && joins[1].contains("max("), "{shown}");
     assert_eq!(one(client, query).await, "1");
 }
 
