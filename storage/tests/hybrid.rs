@@ -238,6 +238,18 @@ fn no_snapshot_has_a_turn_in_one_store_alone() {
 }
 
 #[test]
+fn older_builds_are_kept_out_from_the_trees_first_entry_on() {
+    let dir = tempfile::tempdir().unwrap();
+    let (engine, mut everything) = (open(dir.path()).unwrap(), WriteBatch::new());
+    let format = || std::fs::read_to_string(dir.path().join("lsm/FORMAT")).unwrap();
+    everything.delete_range(Space::Data, &[], &[]);
+    apply(&engine, &everything, 1);
+    assert_eq!(format(), "phantomdb lsm 1\n");
+    put_in_both(&engine, 2);
+    assert_eq!(format(), "phantomdb lsm 2\n");
+}
+
+#[test]
 fn stores_of_different_times_are_refused() {
     let place = tempfile::tempdir().unwrap();
     let [live, early, late, mixed] = ["live", "early", "late", "mixed"].map(|name| place.path().join(name));

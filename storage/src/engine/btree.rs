@@ -226,15 +226,22 @@ impl Engine for BtreeEngine {
     /// One atom, with the files that it loads.
     fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         let mut allocator = self.writer.lock();
-        let number = self.change(&mut allocator, ReadMode::Block, |draft| {
-            draft.safe_point = self.safe_point();
-            for (range, batch, state) in turn {
-                draft.apply(batch, &self.staged)?;
-                draft.set_state(*range, *state);
-            }
-            draft.collect_after(turn.iter().map(|(_, batch, _)| batch.len()).sum())?;
-            Ok(draft.view.number)
-        })?;
+        let mut run = |safe_point| {
+            self.change(&mut allocator, ReadMode::Block, |draft| {
+                draft.safe_point = safe_point;
+                for (range, batch, state) in turn {
+                    draft.apply(batch, &self.staged)?;
+                    draft.set_state(*range, *state);
+                }
+                draft.collect_after(turn.iter().map(|(_, batch, _)| batch.len()).sum())?;
+                Ok(draft.view.number)
+            })
+        };
+        let number = match run(self.safe_point()) {
+            // Garbage can wait: the damaged page may be one that only its collection reads.
+            Err(Error::Corruption { .. }) => run(None)?,
+            other => other?,
+        };
         turn.iter().for_each(|(_, batch, _)| self.staged.applied(batch, number));
         Ok(())
     }

@@ -132,6 +132,13 @@ impl HybridEngine {
         (mut for_lsm, for_btree): (WriteBatch, WriteBatch),
         write: impl FnOnce(&WriteBatch) -> Result<()>,
     ) -> Result<()> {
+        if writer.last == 0 {
+            // A tree that never had an entry has nothing to remove, and older builds still open such a directory.
+            if !for_btree.iter().any(|op| matches!(op, Op::Put { .. })) {
+                return write(&for_lsm);
+            }
+            self.lsm.require_journal()?;
+        }
         journal::put(&mut for_lsm, writer.last + 1, &for_btree);
         write(&for_lsm)?;
         *writer = Writer { last: writer.last + 1, owed: Some(for_btree) };

@@ -92,6 +92,11 @@ impl LsmEngine {
         Ok(LsmEngine { writer: Mutex::new(()), current, shared, store, garbage, reclaimer, staged, copies })
     }
 
+    /// From now on only builds that know the B+tree's journal open the database.
+    pub(super) fn require_journal(&self) -> Result<()> {
+        self.store.require_journal()
+    }
+
     /// Runs a change of the database and publishes the view that shows it.
     fn change(&self, change: impl FnOnce(&Store) -> Result<()>) -> Result<()> {
         self.change_locked(self.writer.lock(), change)

@@ -56,8 +56,8 @@ fn lsm_refuses_what_it_must_not_open() {
     drop(held);
     let format = dir.path().join("FORMAT");
     assert_eq!(std::fs::read(&format).unwrap(), b"phantomdb lsm 1\n");
-    std::fs::write(&format, b"phantomdb lsm 2\n").unwrap();
-    assert!(matches!(open(), Err(Error::NewerFormat { found: 2, supported: 1, .. })));
+    std::fs::write(&format, b"phantomdb lsm 3\n").unwrap();
+    assert!(matches!(open(), Err(Error::NewerFormat { found: 3, supported: 2, .. })));
     for damaged in [&b"phantomdb lsm 0\n"[..], b"phantomdb lsm 1", b"", b"\xFF\xFF"] {
         std::fs::write(&format, damaged).unwrap();
         assert!(matches!(open(), Err(Error::Corruption { .. })), "{damaged:?}");

@@ -20,8 +20,10 @@ use crate::{Error, Result};
 
 const FORMAT_FILE: &str = "FORMAT";
 const FORMAT_PREFIX: &str = "phantomdb lsm ";
-/// Newest format this program reads and writes.
+/// The format of a new database.
 const FORMAT_VERSION: u32 = 1;
+/// The newest one: the data space holds the B+tree's journal, which older builds would take for rows.
+const WITH_JOURNAL: u32 = 2;
 
 /// A column family.
 #[derive(Clone, Copy)]
@@ -90,6 +92,10 @@ impl Store {
 
     fn set(&self, family: Family, options: &[(&str, &str)]) -> Result<()> {
         self.db.set_options_cf(self.family(family), options).map_err(|e| self.error("set options", e))
+    }
+
+    pub(super) fn require_journal(&self) -> Result<()> {
+        write_format(&self.dir, WITH_JOURNAL)
     }
 
     pub(super) fn cache(&self) -> &BlockCache {
@@ -212,24 +218,24 @@ fn check_format(dir: &Path) -> Result<()> {
         if vfs.exists(&dir.join("CURRENT"))? {
             return Err(corruption("the file is missing beside a database"));
         }
-        return write_format(&vfs, dir, &path);
+        return write_format(dir, FORMAT_VERSION);
     }
     let bytes = vfs::read_file(&vfs, &path)?;
     let text = std::str::from_utf8(&bytes).ok();
     let version = text.and_then(|text| text.strip_prefix(FORMAT_PREFIX)?.strip_suffix('\n')?.parse().ok());
     match version {
-        Some(FORMAT_VERSION) => Ok(()),
-        Some(found) if found > FORMAT_VERSION => {
-            Err(Error::NewerFormat { path, found, supported: FORMAT_VERSION })
+        Some(FORMAT_VERSION | WITH_JOURNAL) => Ok(()),
+        Some(found) if found > WITH_JOURNAL => {
+            Err(Error::NewerFormat { path, found, supported: WITH_JOURNAL })
         }
         _ => Err(corruption("it does not name a format")),
     }
 }
 
 /// The file is durable before RocksDB makes its first one.
-fn write_format(vfs: &dyn Vfs, dir: &Path, path: &Path) -> Result<()> {
-    vfs.create_dir_all(dir)?;
-    vfs::replace_file(vfs, path, format!("{FORMAT_PREFIX}{FORMAT_VERSION}\n").as_bytes())
+fn write_format(dir: &Path, version: u32) -> Result<()> {
+    RealVfs.create_dir_all(dir)?;
+    vfs::replace_file(&RealVfs, &dir.join(FORMAT_FILE), format!("{FORMAT_PREFIX}{version}\n").as_bytes())
 }
 
 pub(super) fn range_key(range: RangeId) -> [u8; 8] {
