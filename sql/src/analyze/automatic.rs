@@ -35,6 +35,8 @@ struct Watched {
     storage: u64,
     /// Rows that were there before changes were counted, and that the statistics do not know.
     uncounted: f64,
+    /// Those that have found it without statistics.
+    rounds: u64,
     /// Changed rows in the round before.
     changed: f64,
     due_since: Option<Instant>,
@@ -44,9 +46,11 @@ struct Watched {
 impl Watched {
     /// Whether its time has come. `known`: the rows that its statistics tell.
     fn is_due(&mut self, changed: f64, known: f64, settings: &AutoAnalyze, now: Instant) -> bool {
-        let is_large = changed >= LOAD_ROWS || self.uncounted >= LOAD_BYTES / GUESSED_ROW;
-        let (changed, known) =
-            if self.uncounted > changed { (self.uncounted, 0.0) } else { (changed, known) };
+        let has_many_uncounted = self.uncounted >= LOAD_BYTES / GUESSED_ROW;
+        let is_large = changed >= LOAD_ROWS || has_many_uncounted;
+        // Of a small table a count is better than a guess from its bytes.
+        let is_guessed = self.uncounted > changed && (changed == 0.0 || has_many_uncounted);
+        let (changed, known) = if is_guessed { (self.uncounted, 0.0) } else { (changed, known) };
         let is_at_rest = std::mem::replace(&mut self.changed, changed) == changed;
         if changed <= settings.threshold + settings.scale_factor * known {
             self.due_since = None;
@@ -114,13 +118,21 @@ impl Rounds {
         if self.watched.get(&id).is_none_or(|watched| watched.storage != table.storage_id) {
             let Ok(uncounted) = uncounted(node, table).await else { return };
             let (storage, not_before) = (table.storage_id, Instant::now());
-            self.watched
-                .insert(id, Watched { storage, uncounted, changed: 0.0, due_since: None, not_before });
+            self.watched.insert(
+                id,
+                Watched { storage, uncounted, rounds: 0, changed: 0.0, due_since: None, not_before },
+            );
         }
         let Some(watched) = self.watched.get_mut(&id) else { return };
         let statistics = node.statistics.of(table).filter(|statistics| statistics.is_of(table));
         if statistics.as_ref().is_some_and(|statistics| statistics.is_of_this_run()) {
             watched.uncounted = 0.0;
+        } else if statistics.is_none() {
+            // The rows of a large commit come to their places behind it: so it is measured again, ever more seldom.
+            watched.rounds += 1;
+            if watched.rounds > 1 && watched.rounds.is_power_of_two() {
+                watched.uncounted = uncounted(node, table).await.unwrap_or(watched.uncounted);
+            }
         }
         let usage = node.usage.database(table.database, &node.catalog).counted(table.oid);
         let changed = usage.map_or(0, |usage| usage.get(RelationCount::ModifiedSinceAnalyze));

@@ -15,6 +15,7 @@ use crate::types::{Datum, compare};
 use crate::{Result, txn_error};
 use rand::Rng;
 use rand::rngs::StdRng;
+use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView};
 
@@ -25,7 +26,7 @@ const ALL_BYTES: usize = 32 << 20;
 /// Rows and bytes of a stretch at most.
 const STRETCH_ROWS: usize = 128;
 const STRETCH_BYTES: usize = 256 << 10;
-/// Bytes from which the engine can tell the halves of a span apart.
+/// Bytes from which the halves of a cell are weighed on the way to its stretch: of fewer the engine counts the entries.
 const TOLD_BYTES: u64 = 4 << 20;
 /// The least share of a half: rows that are in memory have next to no bytes.
 const LEAST_SHARE: f64 = 0.1;
@@ -36,8 +37,15 @@ struct Cell {
     span: Span,
     /// Of the table, as far as is known.
     share: f64,
-    /// 0: too few to tell.
+    /// 0: not weighed.
     bytes: u64,
+}
+
+impl Cell {
+    /// Bytes come first: a share has the errors of all halvings before it.
+    fn by_size(&self, other: &Cell) -> Ordering {
+        self.bytes.cmp(&other.bytes).then(self.share.total_cmp(&other.share))
+    }
 }
 
 enum Found {
@@ -64,7 +72,7 @@ pub(super) async fn sample(
     for mut cell in walk.cells(codec.span()).await? {
         let share = cell.share;
         let stretch = loop {
-            match walk.look(&cell).await? {
+            match walk.look(&cell, TOLD_BYTES).await? {
                 Found::Stretch(stretch) => break stretch,
                 Found::Halves([low, high]) => {
                     cell = if random.random::<f64>() * cell.share < low.share { low } else { high };
@@ -115,10 +123,10 @@ impl Walk<'_> {
         let bytes = self.bytes(&span).await?;
         let (mut open, mut done) = (vec![Cell { span, share: 1.0, bytes }], vec![]);
         while open.len() + done.len() < (ALL_BYTES / self.widest).clamp(LEAST_CELLS, CELLS)
-            && let Some(largest) = (0..open.len()).max_by(|a, b| open[*a].share.total_cmp(&open[*b].share))
+            && let Some(largest) = (0..open.len()).max_by(|a, b| open[*a].by_size(&open[*b]))
         {
             let cell = open.swap_remove(largest);
-            match self.look(&cell).await? {
+            match self.look(&cell, 0).await? {
                 Found::Stretch(_) => done.push(cell),
                 Found::Halves(halves) => open.extend(halves),
             }
@@ -128,7 +136,8 @@ impl Walk<'_> {
         Ok(done)
     }
 
-    async fn look(&mut self, cell: &Cell) -> Result<Found> {
+    /// `told`: the bytes from which halves are weighed.
+    async fn look(&mut self, cell: &Cell, told: u64) -> Result<Found> {
         self.cancel.check()?;
         // What is in the cache is read without a pause.
         tokio::task::yield_now().await;
@@ -145,15 +154,15 @@ impl Walk<'_> {
         let last = self.last(cell.span.clone()).await?;
         let middle = last.iter().next().and_then(|(last, _)| middle(rows.key(0), last));
         match middle {
-            Some(middle) => self.halves(cell, middle).await.map(Found::Halves),
+            Some(middle) => self.halves(cell, middle, told).await.map(Found::Halves),
             None => Ok(Found::Stretch(rows)),
         }
     }
 
-    async fn halves(&self, cell: &Cell, middle: Vec<u8>) -> Result<[Cell; 2]> {
+    async fn halves(&self, cell: &Cell, middle: Vec<u8>, told: u64) -> Result<[Cell; 2]> {
         let low = Span { lo: cell.span.lo.clone(), hi: middle.clone() };
         let high = Span { lo: middle, hi: cell.span.hi.clone() };
-        let (below, above) = match cell.bytes >= TOLD_BYTES {
+        let (below, above) = match cell.bytes >= told {
             true => (self.bytes(&low).await?, self.bytes(&high).await?),
             false => (0, 0),
         };
