@@ -149,8 +149,13 @@ impl State<'_> {
             Some(on) if on.iter().any(|e| needs_others(e, open.range)) => None,
             Some(on) => Some(on.iter().collect()),
             None => {
-                let rest = self.rest.filter.iter().flat_map(conjuncts_of);
-                Some(rest.filter(|e| is_own(e, open.range)).collect())
+                let rest: Vec<&Expr> = self.rest.filter.iter().flat_map(conjuncts_of).collect();
+                // What is known before the item is read may guard a condition of its own: it is asked here too.
+                let guarded = rest.iter().rposition(|e| is_own(e, open.range) && may_fail(e)).unwrap_or(0);
+                let is_asked = |(at, e): &(usize, &Expr)| {
+                    is_own(e, open.range) || (*at < guarded && is_constant(e) && !may_fail(e))
+                };
+                Some(rest.into_iter().enumerate().filter(is_asked).map(|(_, e)| e).collect())
             }
         })
     }
@@ -437,6 +442,10 @@ fn entry(query: &Query, range: FromIndex) -> Result<&FromEntry> {
 
 fn is_constant(expr: &Expr) -> bool {
     !has_column(expr, |_| true) && !has_subquery(expr)
+}
+
+fn may_fail(expr: &Expr) -> bool {
+    rewrite::any(expr, &|part| !part.is_leakproof())
 }
 
 fn needs_others(expr: &Expr, range: FromIndex) -> bool {
