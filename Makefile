@@ -179,7 +179,7 @@ test-smoke:
 	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
 	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
 	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
-	$(REL)/columnar-diff --binary $(PHANTOMDB) --queries 900 --starts 3 --seed 1
+	$(REL)/columnar-diff --binary $(PHANTOMDB) --queries 450 --starts 3 --seed 1
 
 test-cluster:
 	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300

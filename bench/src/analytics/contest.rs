@@ -48,9 +48,11 @@ impl Contest {
         for at in 1..contest.engines.len() {
             contest.compare(0, at);
         }
-        let first = |row: &Row| Some((row.query, *row.cells[0].runs.first()?, row.cells[0].best()?));
-        let ratios = table::ratios(contest.rows.iter().filter_map(first).collect());
-        contest.note(format!("first run after the load / phantomdb: {ratios}"));
+        if runs > 1 {
+            let first = |row: &Row| Some((row.query, *row.cells[0].runs.first()?, row.cells[0].best()?));
+            let ratios = table::ratios(contest.rows.iter().filter_map(first).collect());
+            contest.note(format!("first run after the load / phantomdb: {ratios}"));
+        }
         contest
     }
 

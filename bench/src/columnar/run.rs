@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
 use super::judge::Tally;
@@ -120,14 +121,14 @@ fn kill_at_work(world: &mut World, node: &mut Running, script: &File) -> Result<
     Ok(())
 }
 
-/// Flips a bit in some segments, cuts some short and removes some; answers how many.
+/// Damages half of the segments, each by a flipped bit, a cut or its removal; answers how many.
 fn damage(data_dir: &Path, random: &mut StdRng) -> io::Result<usize> {
     // How many files there are depends on timing, and must not change the statements that follow.
     let mut random = StdRng::seed_from_u64(random.random());
     let mut files = files_below(data_dir);
-    files.retain(|(path, length)| {
-        *length > 0 && path.extension().is_some_and(|ending| ending == "parquet") && random.random_bool(0.4)
-    });
+    files.retain(|(path, length)| *length > 0 && path.extension().is_some_and(|ending| ending == "parquet"));
+    files.shuffle(&mut random);
+    files.truncate(files.len().div_ceil(2));
     for (path, length) in &files {
         let (file, at) =
             (File::options().read(true).write(true).open(path)?, random.random_range(0..*length));
