@@ -167,6 +167,10 @@ impl Hash for VectorCall {
 }
 
 impl ScalarUDFImpl for VectorCall {
+    #[expect(
+        clippy::misnamed_getters,
+        reason = "overloads share the SQL name; that of the source tells them apart"
+    )]
     fn name(&self) -> &str {
         self.vector.row.src
     }

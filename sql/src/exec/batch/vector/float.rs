@@ -79,9 +79,9 @@ pub(super) const FALLIBLE: &[Line] = &[
     ("dlog10", |input| input.unary(0, |value: f64| (value > 0.0).then(|| value.log10()))),
 ];
 
-const EQ: VectorFn = |input| input.comparison(|a, b| is_equal(a, b));
+const EQ: VectorFn = |input| input.comparison(is_equal);
 const NE: VectorFn = |input| input.comparison(|a, b| !is_equal(a, b));
-const LT: VectorFn = |input| input.comparison(|a, b| is_less(a, b));
+const LT: VectorFn = |input| input.comparison(is_less);
 const LE: VectorFn = |input| input.comparison(|a, b| !is_less(b, a));
 const GT: VectorFn = |input| input.comparison(|a, b| is_less(b, a));
 const GE: VectorFn = |input| input.comparison(|a, b| !is_less(a, b));
