@@ -114,6 +114,8 @@ struct VectorCall {
 
 impl VectorCall {
     fn columns(&self, args: &[Arg], rows: usize) -> Result<ArrayRef> {
+        // A join may make batch after batch without asking a scan for more.
+        self.env.cancel.check()?;
         if rows == 0 || args.iter().any(|arg| arg.array.null_count() == arg.array.len()) {
             return Ok(new_null_array(&arrow_type(self.vector.row.ret), rows));
         }
