@@ -210,7 +210,8 @@ async fn a_schedule_whose_backup_was_removed_takes_a_full_one() {
     let mut world = filled(8, 100, 10).await;
     world.schedule().await;
     let lost = world.service.schedules()[0].last_backup;
-    fs::remove_dir_all(world.folder().join("backups")).unwrap();
+    // In one step: the schedule may be at work in there.
+    fs::rename(world.folder().join("backups"), world.dir.path().join("removed")).unwrap();
     world.restart().await;
     until(|| world.service.schedules()[0].last_full_backup > lost).await;
     assert!(world.restored(None, txn::lasting()).await.unwrap() == world.rows);
