@@ -1,10 +1,7 @@
-//! What the machine gives to this process: memory, within the limits of its control groups, open files, and room on the disk.
+//! What the machine gives to this process: memory, within the limits of its control groups, and open files.
 
-use std::ffi::CString;
 use std::fs;
 use std::io;
-use std::mem::MaybeUninit;
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 /// Memory of a machine that does not tell.
@@ -118,28 +115,6 @@ fn file_limits() -> io::Result<libc::rlimit> {
         return Ok(limit);
     }
     Err(io::Error::last_os_error())
-}
-
-/// Bytes of a file system.
-#[derive(Clone, Copy)]
-pub(crate) struct Disk {
-    /// Without what is kept back for root.
-    pub(crate) free: u64,
-    pub(crate) total: u64,
-}
-
-/// The file system that `dir` is on.
-pub(crate) fn disk(dir: &Path) -> io::Result<Disk> {
-    let (path, mut found) =
-        (CString::new(dir.as_os_str().as_bytes())?, MaybeUninit::<libc::statvfs>::uninit());
-    // SAFETY: the kernel reads a string up to its zero, and writes one `statvfs`.
-    if unsafe { libc::statvfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: it has been written.
-    let found = unsafe { found.assume_init() };
-    let bytes = |blocks| found.f_frsize.saturating_mul(blocks);
-    Ok(Disk { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
 }
 
 /// What the process makes from now on is for its owner alone.

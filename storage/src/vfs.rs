@@ -2,6 +2,7 @@
 //!
 //! `real` is the operating system; `sim` keeps files in memory and loses, tears and refuses what a
 //! real disk may lose, tear and refuse, repeatable from a seed. `memory` is one file on its way to or from elsewhere.
+//! `room` is what a real disk has left.
 //!
 //! What callers may rely on, in both:
 //! 1. Written bytes are durable after [`VfsFile::sync_data`] returned `Ok`, nothing before.
@@ -11,6 +12,7 @@
 
 mod memory;
 mod real;
+mod room;
 mod sim;
 
 use std::path::Path;
@@ -19,6 +21,7 @@ use crate::{Error, Result};
 
 pub use memory::MemoryFile;
 pub use real::RealVfs;
+pub use room::Room;
 pub use sim::{FaultCounts, Faults, SimVfs};
 
 /// A file system.

@@ -17,9 +17,9 @@ use super::super::store::Store;
 use super::draft::Watch;
 use super::record::{self, Record};
 use super::{CopyTotals, Segment};
-use crate::Result;
 use crate::engine::{ApplyState, Op, RangeId, ReadMode, Space, Span, versioned};
-use crate::vfs::{RealVfs, Vfs};
+use crate::vfs::{RealVfs, Room, Vfs};
+use crate::{Error, Result};
 
 /// The folder of the files, inside of the database's.
 const FOLDER: &str = "col";
@@ -87,7 +87,10 @@ impl Directory {
     pub(super) fn new_file(&self) -> Result<(u64, PathBuf)> {
         RealVfs.create_dir_all(&self.folder)?;
         let id = self.next_id.fetch_add(1, Relaxed);
-        Ok((id, file(&self.folder, id)))
+        match Room::at(&self.folder)?.is_scarce() {
+            true => Err(Error::DiskFull { op: "spare the room for", path: file(&self.folder, id) }),
+            false => Ok((id, file(&self.folder, id))),
+        }
     }
 
     pub(super) fn sync_names(&self) -> Result<()> {

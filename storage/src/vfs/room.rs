@@ -1,0 +1,56 @@
+//! How much room a real disk has.
+
+use std::ffi::CString;
+use std::io;
+use std::mem::MaybeUninit;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use super::io_error;
+use crate::Result;
+
+/// A disk is scarce with less than this part free, or than so many bytes if that is less.
+const SCARCE_PART: u64 = 10;
+const SCARCE_BYTES: u64 = 4 << 30;
+
+/// Bytes of a file system.
+#[derive(Clone, Copy, Debug)]
+pub struct Room {
+    /// Without what is kept back for root.
+    pub free: u64,
+    pub total: u64,
+}
+
+impl Room {
+    /// Of the file system that `dir` is on.
+    pub fn at(dir: &Path) -> Result<Room> {
+        let failed = |error| io_error("measure the room for", dir, error);
+        let path = CString::new(dir.as_os_str().as_bytes()).map_err(|error| failed(error.into()))?;
+        let mut found = MaybeUninit::<libc::statvfs>::uninit();
+        // SAFETY: the kernel reads a string up to its zero, and writes one `statvfs`.
+        if unsafe { libc::statvfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
+            return Err(failed(io::Error::last_os_error()));
+        }
+        // SAFETY: it has been written.
+        let found = unsafe { found.assume_init() };
+        let bytes = |blocks| found.f_frsize.saturating_mul(blocks);
+        Ok(Room { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
+    }
+
+    /// Whether what is left belongs to commits, and to nothing that can be done without.
+    pub fn is_scarce(self) -> bool {
+        self.free < (self.total / SCARCE_PART).min(SCARCE_BYTES)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_disk_keeps_a_tenth_and_a_large_one_four_gibibytes() {
+        let is_scarce = |free: u64, total: u64| Room { free: free << 20, total: total << 20 }.is_scarce();
+        assert_eq!([is_scarce(99, 1000), is_scarce(101, 1000)], [true, false]);
+        assert_eq!([is_scarce(4000, 1_000_000), is_scarce(4100, 1_000_000)], [true, false]);
+    }
+}
