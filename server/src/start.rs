@@ -10,6 +10,7 @@ use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::Gate;
 use cluster::net::{Host, Link};
+use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use sd_notify::NotifyState;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -57,7 +58,13 @@ pub struct Server {
 impl Server {
     /// Starts everything; the ports answer when it returns, and a node that needs no other has the lease. Statements that take
     /// long run on the runtime that this is called on, which needs several threads.
-    pub async fn start(read: &Config) -> Result<Server, StartError> {
+    ///
+    /// Boxed: the code of a future is compiled by each crate that awaits it, and this one has all of a server's.
+    pub fn start(read: &Config) -> BoxFuture<'_, Result<Server, StartError>> {
+        Box::pin(Server::starting(read))
+    }
+
+    async fn starting(read: &Config) -> Result<Server, StartError> {
         telemetry::init(read).map_err(failed)?;
         let threads = Arc::new(NetworkThreads::start().map_err(failed)?);
         // Rules and ports first: a wrong line or a busy port must not cost a replay.

@@ -26,6 +26,9 @@ use crate::expr::{CallContext, EvalContext};
 use crate::plan::{Plan, PlanKind, begins_in_batch};
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use futures::TryFutureExt;
+use futures::future::BoxFuture;
+use std::future::ready;
 use std::sync::Arc;
 
 /// A running plan. It holds no borrow of the session, so a portal can keep it between calls.
@@ -122,48 +125,72 @@ impl Execution {
                 Err(error) => return self.end(Err(error), is_first, cx).await,
             }
         }
-        // The rare ways are boxed: their futures are large, and every caller's would be as large.
-        if let (State::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind) {
-            match Box::pin(nested::run(state, &plan, nested, &self.params, cx, max_rows, sink)).await {
-                Ok(None) => self.state = State::Batch(Box::default()),
-                Ok(Some(progress)) => return self.end(Ok(progress), is_first, cx).await,
-                Err(error) => return self.end(Err(error), is_first, cx).await,
-            }
-        }
         let progress = match (&mut self.state, &plan.kind) {
-            (State::Batch(state), _) => {
-                let query = plan.batch().ok_or_else(|| SqlError::internal("a query without its plan"))?;
-                Box::pin(batch::run(state, &plan, query, &self.params, cx, max_rows, sink)).await
-            }
             (State::Select(state), PlanKind::Select(select)) => {
                 select::run(state, &plan, select, &self.params, cx, max_rows, sink).await
             }
-            (State::Family(state), PlanKind::Family(select)) => {
-                Box::pin(family::run(state, &plan, select, &self.params, cx, max_rows, sink)).await
-            }
-            (State::Modify(state), PlanKind::Modify(modify)) => {
-                Box::pin(modify::run(state, &plan, modify, &self.params, cx, max_rows, sink)).await
-            }
-            (State::Parts(state), PlanKind::Parts(parts)) => {
-                Box::pin(modifying_cte::run(state, &plan, parts, &self.params, cx, max_rows, sink)).await
-            }
-            (State::Ddl, PlanKind::Ddl(statement)) => {
-                Box::pin(definition::run(statement, cx)).await.map(Progress::Done)
-            }
-            (State::Explain(state), PlanKind::Explain(explained)) => {
-                Box::pin(explain::run(state, explained, &self.params, cx, max_rows, sink)).await
-            }
-            (_, PlanKind::Denied(error)) => Err(error.clone()),
-            (State::Call, PlanKind::Call(call)) => {
-                Box::pin(function::run(&plan, call, &self.params, cx, sink)).await
-            }
-            (State::Procedure, PlanKind::Procedure(call)) => {
-                Box::pin(procedure::run(&plan, call, &self.params, cx, sink)).await
-            }
-            // PostgreSQL's answer to Execute on a portal that has ended: nothing more.
-            _ => Ok(Progress::Done(finished_tag(&plan.kind))),
+            _ => self.run_boxed(&plan, cx, max_rows, sink).await,
         };
         self.end(progress, is_first, cx).await
+    }
+
+    /// These futures are large: every caller's would be as large, and every crate that awaits it would compile them again.
+    fn run_boxed<'r>(
+        &'r mut self,
+        plan: &'r Arc<Plan>,
+        cx: &'r mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &'r mut dyn RowSink,
+    ) -> BoxFuture<'r, Result<Progress>> {
+        if let (State::Nested(_), PlanKind::Nested(_)) = (&self.state, &plan.kind) {
+            return Box::pin(self.run_nested(plan, cx, max_rows, sink));
+        }
+        let params = &self.params;
+        match (&mut self.state, &plan.kind) {
+            (State::Batch(state), _) => match plan.batch() {
+                Some(query) => Box::pin(batch::run(state, plan, query, params, cx, max_rows, sink)),
+                None => Box::pin(ready(Err(SqlError::internal("a query without its plan")))),
+            },
+            (State::Family(state), PlanKind::Family(select)) => {
+                Box::pin(family::run(state, plan, select, params, cx, max_rows, sink))
+            }
+            (State::Modify(state), PlanKind::Modify(modify)) => {
+                Box::pin(modify::run(state, plan, modify, params, cx, max_rows, sink))
+            }
+            (State::Parts(state), PlanKind::Parts(parts)) => {
+                Box::pin(modifying_cte::run(state, plan, parts, params, cx, max_rows, sink))
+            }
+            (State::Ddl, PlanKind::Ddl(statement)) => {
+                Box::pin(definition::run(statement, cx).map_ok(Progress::Done))
+            }
+            (State::Explain(state), PlanKind::Explain(explained)) => {
+                Box::pin(explain::run(state, explained, params, cx, max_rows, sink))
+            }
+            (_, PlanKind::Denied(error)) => Box::pin(ready(Err(error.clone()))),
+            (State::Call, PlanKind::Call(call)) => Box::pin(function::run(plan, call, params, cx, sink)),
+            (State::Procedure, PlanKind::Procedure(call)) => {
+                Box::pin(procedure::run(plan, call, params, cx, sink))
+            }
+            // PostgreSQL's answer to Execute on a portal that has ended: nothing more.
+            _ => Box::pin(ready(Ok(Progress::Done(finished_tag(&plan.kind))))),
+        }
+    }
+
+    /// Nested loops, and the batch executor if they give up.
+    async fn run_nested(
+        &mut self,
+        plan: &Arc<Plan>,
+        cx: &mut ExecContext<'_>,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Progress> {
+        if let (State::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind)
+            && let Some(progress) = nested::run(state, plan, nested, &self.params, cx, max_rows, sink).await?
+        {
+            return Ok(progress);
+        }
+        self.state = State::Batch(Box::default());
+        self.run_boxed(plan, cx, max_rows, sink).await
     }
 
     fn begins_in_batch(&self, cx: &mut ExecContext<'_>, max_rows: Option<u64>) -> Result<bool> {
