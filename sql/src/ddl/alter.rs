@@ -276,11 +276,12 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
         }
         _ => {
             let what = dependency::kind_word(found);
+            let ending = if what.ends_with('x') { "es" } else { "s" };
             Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("ALTER action cannot be performed on relation \"{}\"", found.name()),
             )
-            .with_detail(format!("This operation is not supported for {what}s.")))
+            .with_detail(format!("This operation is not supported for {what}{ending}.")))
         }
     }
 }
