@@ -24,7 +24,12 @@ pub(crate) fn view(units: Units) -> u128 {
 pub(crate) fn units(view: u128) -> Option<Units> {
     let head = view as u64;
     (head & !(0xFF << SCALE_AT) == HEAD)
-        .then_some(Units { count: (view >> 64) as i64, scale: (head >> SCALE_AT) as u8 })
+        .then_some(Units { count: count(view), scale: (head >> SCALE_AT) as u8 })
+}
+
+/// The units in the view of a short value.
+pub(crate) fn count(view: u128) -> i64 {
+    (view >> 64) as i64
 }
 
 /// A column, or one value that stands for all rows.
@@ -42,6 +47,14 @@ impl<'a> Numerics<'a> {
 
     pub(crate) fn view(&self, row: usize) -> u128 {
         self.array.views()[row * self.step]
+    }
+
+    /// The scale and the views, if all rows hold short values of one scale. `count` reads them.
+    pub(crate) fn of_one_scale(&self) -> Option<(u8, &'a [u128])> {
+        let views = &self.array.views()[..];
+        let first = *views.first()?;
+        let others = views.iter().fold(0, |others, view| others | (*view ^ first) as u64);
+        units(first).filter(|_| others == 0).map(|first| (first.scale, views))
     }
 
     /// Any value, long or short. The row is not null.
@@ -90,6 +103,10 @@ impl NumericBuilder {
 
     pub(crate) fn push_short(&mut self, units: Units) {
         self.views.push(view(units));
+    }
+
+    pub(crate) fn extend_short(&mut self, values: impl Iterator<Item = Units>) {
+        self.views.extend(values.map(view));
     }
 
     pub(crate) fn push(&mut self, value: &Numeric) {

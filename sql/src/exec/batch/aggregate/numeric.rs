@@ -2,7 +2,7 @@
 
 use super::one::{Grouped, OneGroup, places};
 use crate::Result;
-use crate::exec::batch::decimal::{NumericBuilder, Numerics, compare_units, units};
+use crate::exec::batch::decimal::{NumericBuilder, Numerics, compare_units, count, units};
 use crate::resources::error::to_df;
 use crate::types::Numeric;
 use crate::types::numeric::units::{POWERS, Units};
@@ -119,22 +119,36 @@ impl Sums {
             return rows.try_for_each(|row| self.add_short(groups[row], whole(integers.value(row))));
         }
         let values = Numerics::new(array, false)?;
+        if let Some((scale, views)) = values.of_one_scale().filter(|_| nulls.is_none()) {
+            let mut all = groups.iter().zip(views);
+            return all
+                .try_for_each(|(group, view)| self.add_short(*group, Units { count: count(*view), scale }));
+        }
         rows.try_for_each(|row| match units(values.view(row)) {
             Some(value) => self.add_short(groups[row], value),
             None => self.add_rest(groups[row], &values.get(row)?),
         })
     }
 
-    #[inline]
+    #[inline(always)]
     fn add_short(&mut self, group: usize, value: Units) -> Result<()> {
         let sum = &mut self.groups[group];
-        sum.has_values = true;
+        if !sum.has_values {
+            (sum.scale, sum.has_values) = (value.scale, true);
+        }
         match sum.units.checked_add(value.count.into()) {
             Some(units) if value.scale == sum.scale => sum.units = units,
-            _ if sum.add(value) => {}
-            _ => return self.add_rest(group, &Numeric::from_units(value.count.into(), value.scale)),
+            _ => return self.add_rescaled(group, value),
         }
         Ok(())
+    }
+
+    #[inline(never)]
+    fn add_rescaled(&mut self, group: usize, value: Units) -> Result<()> {
+        match self.groups[group].add(value) {
+            true => Ok(()),
+            false => self.add_rest(group, &Numeric::from_units(value.count.into(), value.scale)),
+        }
     }
 
     fn add_rest(&mut self, group: usize, value: &Numeric) -> Result<()> {

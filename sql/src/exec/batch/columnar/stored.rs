@@ -1,7 +1,7 @@
 //! How a column's values lie in a segment. Form 0: as the executor has them. Form 1 + s: numerics that are all short
 //! and of scale s, as their units; those take a fraction of the bytes.
 
-use crate::exec::batch::decimal::{units, view};
+use crate::exec::batch::decimal::{NumericBuilder, units};
 use crate::resources::error::from_df;
 use crate::types::numeric::units::Units;
 use crate::{Oid, Result, SqlError};
@@ -34,21 +34,25 @@ fn as_units(batches: &[ArrayRef]) -> Option<(u8, Vec<ArrayRef>)> {
 
 /// A batch that has been read, as the executor wants it.
 pub(in crate::exec::batch) fn from_file(ty: Oid, form: u8, batch: ArrayRef) -> Result<ArrayRef> {
-    let (mut views, buffers) = match (form.checked_sub(1), batch.as_binary_view_opt()) {
-        (Some(scale), _) => {
-            let counts = batch.as_primitive_opt::<Int64Type>();
-            let counts = counts.ok_or_else(|| SqlError::internal("units of another Arrow type"))?;
-            (counts.values().iter().map(|count| view(Units { count: *count, scale })).collect(), vec![])
+    if let Some(scale) = form.checked_sub(1) {
+        let counts = batch.as_primitive_opt::<Int64Type>();
+        let counts = counts.ok_or_else(|| SqlError::internal("units of another Arrow type"))?;
+        let mut values = NumericBuilder::with_capacity(counts.len());
+        match counts.null_count() {
+            0 => values.extend_short(counts.values().iter().map(|count| Units { count: *count, scale })),
+            _ => counts.iter().for_each(|count| match count {
+                Some(count) => values.push_short(Units { count, scale }),
+                None => values.skip(),
+            }),
         }
-        (None, Some(plain)) if ty == Oid::NUMERIC && plain.null_count() > 0 => {
-            (plain.views().to_vec(), plain.data_buffers().to_vec())
-        }
-        (None, _) => return Ok(batch),
+        return values.finish(counts.nulls().cloned());
+    }
+    let (Oid::NUMERIC, Some(plain), Some(nulls)) = (ty, batch.as_binary_view_opt(), batch.nulls()) else {
+        return Ok(batch);
     };
     // The place of a null must not look like a number (`decimal::units`).
-    if let Some(nulls) = batch.nulls() {
-        (!nulls.inner()).set_indices().for_each(|row| views[row] = 0);
-    }
-    let array = BinaryViewArray::try_new(Vec::<u128>::into(views), buffers, batch.nulls().cloned());
+    let mut views = plain.views().to_vec();
+    (!nulls.inner()).set_indices().for_each(|row| views[row] = 0);
+    let array = BinaryViewArray::try_new(views.into(), plain.data_buffers().to_vec(), Some(nulls.clone()));
     Ok(Arc::new(array.map_err(|e| from_df(e.into()))?))
 }

@@ -3,10 +3,10 @@
 use super::Line;
 use super::input::{Input, Lane, widened};
 use crate::Result;
-use crate::exec::batch::decimal::{NumericBuilder, Numerics, units};
+use crate::exec::batch::decimal::{NumericBuilder, Numerics, count, units};
 use crate::types::Numeric;
 use crate::types::numeric::units::{MOST_UNIT_SCALE, POWERS, Units};
-use datafusion::arrow::array::{ArrayRef, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use std::cmp::Ordering;
 
 pub(super) const SAFE: &[Line] = &[
@@ -24,9 +24,9 @@ pub(super) const SAFE: &[Line] = &[
 ];
 
 pub(super) const FALLIBLE: &[Line] = &[
-    ("numeric_add", |input| arithmetic(input, |a, b| sum(a, b, i64::checked_add), Numeric::add)),
-    ("numeric_sub", |input| arithmetic(input, |a, b| sum(a, b, i64::checked_sub), Numeric::sub)),
-    ("numeric_mul", |input| arithmetic(input, product, Numeric::mul)),
+    ("numeric_add", |input| sums(input, i64::checked_add, Numeric::add)),
+    ("numeric_sub", |input| sums(input, i64::checked_sub, Numeric::sub)),
+    ("numeric_mul", products),
     ("numeric_round", round),
     ("numeric_int2", to_integer::<i16>),
     ("numeric_int4", to_integer::<i32>),
@@ -72,6 +72,67 @@ fn two<'a>(input: &Input<'a>) -> Option<(Numerics<'a>, Numerics<'a>)> {
     Numerics::new(&a.array, a.constant).ok().zip(Numerics::new(&b.array, b.constant).ok())
 }
 
+/// Two operands without nulls that have one scale each, as the columns of `numeric(p, s)` do. A constant has one view.
+struct Regular<'a> {
+    scales: (u8, u8),
+    views: (&'a [u128], &'a [u128]),
+}
+
+impl<'a> Regular<'a> {
+    fn of(input: &Input<'a>) -> Option<Regular<'a>> {
+        let (a, b) = two(input).filter(|_| input.nulls.is_none())?;
+        let (a, b) = (a.of_one_scale()?, b.of_one_scale()?);
+        Some(Regular { scales: (a.0, b.0), views: (a.1, b.1) })
+    }
+
+    /// The greater scale, and what takes the counts of each operand there.
+    fn aligned(&self) -> (u8, i64, i64) {
+        let scale = self.scales.0.max(self.scales.1);
+        (scale, power(scale - self.scales.0), power(scale - self.scales.1))
+    }
+
+    /// `None`: a result is not short.
+    fn counts(
+        &self,
+        input: &Input<'_>,
+        scale: u8,
+        compute: impl Fn(i64, i64) -> Option<i64>,
+    ) -> Option<ArrayRef> {
+        let (mut out, mut failed) = (NumericBuilder::with_capacity(input.rows), false);
+        let mut result = |a: &u128, b: &u128| {
+            let result = compute(count(*a), count(*b));
+            failed |= result.is_none();
+            Units { count: result.unwrap_or(0), scale }
+        };
+        match self.views {
+            (a, [b]) => out.extend_short(a.iter().map(|a| result(a, b))),
+            ([a], b) => out.extend_short(b.iter().map(|b| result(a, b))),
+            (a, b) => out.extend_short(a.iter().zip(b).map(|(a, b)| result(a, b))),
+        }
+        out.finish(None).ok().filter(|out| !failed && out.len() == input.rows)
+    }
+}
+
+fn sums(
+    input: &Input<'_>,
+    combine: impl Fn(i64, i64) -> Option<i64>,
+    long: impl Fn(&Numeric, &Numeric) -> Result<Numeric>,
+) -> Option<ArrayRef> {
+    let regular = Regular::of(input).and_then(|both| {
+        let (scale, first, second) = both.aligned();
+        both.counts(input, scale, |a, b| combine(a.checked_mul(first)?, b.checked_mul(second)?))
+    });
+    regular.or_else(|| arithmetic(input, |a, b| sum(a, b, &combine), long))
+}
+
+fn products(input: &Input<'_>) -> Option<ArrayRef> {
+    let regular = Regular::of(input).and_then(|both| {
+        let scale = Some(both.scales.0 + both.scales.1).filter(|scale| *scale <= MOST_UNIT_SCALE)?;
+        both.counts(input, scale, i64::checked_mul)
+    });
+    regular.or_else(|| arithmetic(input, product, Numeric::mul))
+}
+
 fn arithmetic(
     input: &Input<'_>,
     short: impl Fn(Units, Units) -> Option<Units>,
@@ -93,6 +154,12 @@ fn arithmetic(
 }
 
 fn comparison(input: &Input<'_>, test: impl Fn(Ordering) -> bool) -> Option<ArrayRef> {
+    if let Some(both @ Regular { views: (column, &[constant]), .. }) = Regular::of(input)
+        && let (_, 1, factor) = both.aligned()
+        && let Some(constant) = count(constant).checked_mul(factor).filter(|_| column.len() == input.rows)
+    {
+        return Some(input.booleans(|row| test(count(column[row]).cmp(&constant))));
+    }
     let (a, b) = two(input)?;
     input.tested(|row| a.compare(row, &b).ok().map(&test))
 }
@@ -100,7 +167,7 @@ fn comparison(input: &Input<'_>, test: impl Fn(Ordering) -> bool) -> Option<Arra
 /// The numerics of a result.
 pub(super) fn shorts(input: &Input<'_>, values: impl Iterator<Item = Units>) -> Option<ArrayRef> {
     let mut out = NumericBuilder::with_capacity(input.rows);
-    values.for_each(|value| out.push_short(value));
+    out.extend_short(values);
     out.finish(input.nulls.clone()).ok()
 }
 

@@ -15,6 +15,7 @@ use proptest::prelude::*;
 /// Values that reach every branch: short and long, special, of both signs and many scales.
 fn numeric() -> impl Strategy<Value = Datum> {
     let text = prop_oneof![
+        8 => "-?[0-9]{1,17}\\.[0-9]{2}",
         6 => "-?[0-9]{1,9}(\\.[0-9]{0,6})?",
         1 => "-?[0-9]{15,40}(\\.[0-9]{0,25})?",
         1 => "(NaN|Infinity|-Infinity|0|0\\.000|9223372036854775807|-9223372036854775808)",
