@@ -56,11 +56,11 @@ impl Contest {
         contest
     }
 
-    /// Asks PhantomDB all queries again, `runs` times over, under a condition that changes no answer.
+    /// Asks PhantomDB each query again, `runs` times in a row as at first, under a condition that changes no answer.
     pub fn again(&mut self, condition: &'static str, peer: &mut dyn Peer, runs: usize) {
         let mut cells = vec![Cell::default(); self.asked.len()];
-        for _ in 0..runs {
-            for (cell, (query, expected)) in cells.iter_mut().zip(&self.asked) {
+        for (cell, (query, expected)) in cells.iter_mut().zip(&self.asked) {
+            for _ in 0..runs {
                 let (Some(found), Some(expected)) = (run(peer, query, cell), expected) else { continue };
                 let found = difference(expected, &found, Exactness::Value);
                 cell.note = found.map(|found| format!("rows differ: {found}"));

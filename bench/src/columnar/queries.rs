@@ -41,6 +41,7 @@ pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
                 "SELECT id, {values} FROM t WHERE id IN (SELECT id + 4 FROM t WHERE {inner} AND {filter})"
             )
         }
+        15 => format!("SELECT {} FROM t WHERE {filter}", several(table, random, extreme)),
         _ => format!("SELECT id, {} FROM t WHERE {filter}", several(table, random, value)),
     }
 }
@@ -75,12 +76,18 @@ fn aggregate(table: &Table, random: &mut StdRng) -> String {
     let (name, compare) = (&column.name, column.of.compare());
     match random.random_range(0..10) {
         0 => pick(random, &["count(*)", "sum(v)", "max(id)", "sum(length(pad))"]).into(),
-        1..4 if compare == Compare::Extremes => {
-            column.of.shown(&format!("{}({name})", pick(random, &["min", "max"])))
-        }
+        1..4 => extreme(table, random),
         4 if compare >= Compare::Order => format!("count(DISTINCT {name})"),
         5 => format!("count(*) FILTER (WHERE {})", condition(table, random)),
         _ => of_type(random, column, "sums").unwrap_or(format!("count({name})")),
+    }
+}
+
+fn extreme(table: &Table, random: &mut StdRng) -> String {
+    let (column, end) = (table.any_column(random), pick(random, &["min", "max"]));
+    match column.of.compare() == Compare::Extremes && random.random_ratio(2, 3) {
+        true => column.of.shown(&format!("{end}({})", column.name)),
+        false => format!("{end}({})", pick(random, &["id", "g", "v"])),
     }
 }
 
