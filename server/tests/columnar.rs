@@ -19,13 +19,15 @@ const TABLE: &str = "
         (array['low', 'high'])[i % 2 + 1]::mood
     from generate_series(1, 1000) i;";
 
-const QUESTIONS: [&str; 6] = [
+const QUESTIONS: [&str; 8] = [
     "select * from t order by id",
     "select count(*), sum(price), min(s), count(n) from t",
     "select id, s from t where day between '2025-01-20' and '2025-01-22' order by id",
     "select id, price from t where id > 150 and id <= 420 and price is null order by id",
     "select m, count(*) from t where s like '%7' and 1000 / (id - 5000) = 0 group by m order by m",
     "select id from t where id in (3, 999, 2000) or day < '2025-01-02' order by id",
+    "select min(day), max(day), max(id) from t where price > 1",
+    "select id, f, price * price - n from t where id in (5, 6, 505) and m = 'high' order by id",
 ];
 
 async fn start(dir: &Path) -> (Server, Client) {
@@ -57,8 +59,7 @@ async fn analyzed(client: &Client, sql: &str) -> String {
 
 /// How many segments a scan of all columns reads.
 async fn segments_read(client: &Client) -> usize {
-    let plan = analyzed(client, "select * from t").await;
-    plan.lines().find_map(|line| line.trim().strip_prefix("Segments Read: ")?.parse().ok()).unwrap_or(0)
+    counted(client, "select * from t", "Segments Read").await
 }
 
 async fn until_read(client: &Client, is_right: impl Fn(usize) -> bool) {
@@ -205,6 +206,49 @@ async fn a_large_table_that_is_scanned_gets_a_copy_without_its_wide_column() {
     run(&client, "analyze w").await;
     assert!(analyzed(&client, "select sum(i) from w").await.contains("Columnar Scan"));
     assert!(analyzed(&client, "select max(wide) from w").await.contains("Seq Scan"));
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+/// What EXPLAIN counts under that name.
+async fn counted(client: &Client, sql: &str, name: &str) -> usize {
+    let plan = analyzed(client, sql).await;
+    plan.lines()
+        .find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(": ")?.parse().ok())
+        .unwrap_or(0)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_ends_of_an_order_are_found_in_few_segments_also_when_they_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, client) = start(dir.path()).await;
+    let table = "create table t (id int primary key, up int, late int) with (segment_rows = 500);
+        insert into t select i, i, case when i > 59000 then i end from generate_series(1, 60000) i";
+    run(&client, table).await;
+    run(&client, "analyze t").await;
+    let ends = "select min(up), max(up), max(late) from t";
+    let last = "select up from t where up % 7 <> 0 order by up desc nulls last limit 2";
+    // Each processor begins with a segment of its own.
+    let few = 4 + 2 * std::thread::available_parallelism().unwrap().get();
+    for (change, of_ends, of_last) in [
+        ("select", "1|60000|60000", ["60000", "59999"]),
+        ("delete from t where id in (1, 60000)", "2|59999|59999", ["59999", "59998"]),
+        ("update t set up = 70001, late = 80000 where id = 3000", "2|70001|80000", ["70001", "59999"]),
+        ("update t set up = -1, late = null where id = 3000", "-1|59999|59999", ["59999", "59998"]),
+        ("insert into t values (1, 90001, 0)", "-1|90001|59999", ["90001", "59999"]),
+    ] {
+        run(&client, change).await;
+        assert_eq!(one(&client, ends).await, of_ends, "{change}");
+        assert_eq!(ask(&client, last).await.unwrap(), of_last, "{change}");
+        for question in [ends, last] {
+            assert!(
+                (1..=few).contains(&counted(&client, question, "Segments Read").await),
+                "{change}: {question}"
+            );
+        }
+    }
+    run(&client, "set phantom.columnar = off").await;
+    assert_eq!(one(&client, "select min(up), max(late) from t").await, "-1|59999");
     drop(client);
     server.shutdown().await.unwrap();
 }

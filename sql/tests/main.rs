@@ -13,3 +13,4 @@ mod printer;
 mod reference;
 mod support;
 mod terms;
+mod unused_copies;

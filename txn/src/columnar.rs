@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use storage::engine::lsm::{Copies, Delta, Segment};
+use storage::engine::lsm::{Copies, Delta, Segment, Settled};
 use storage::engine::{Direction, Engine as _, Span};
 
 use crate::{Error, ReadView, Result, TxnDb};
@@ -44,11 +44,11 @@ impl ReadView {
         segments
     }
 
-    /// The rows that have changed in one of `segments`. May wait for the disk.
-    pub fn delta(&self, segment: &Segment) -> Result<Delta> {
+    /// The rows that have changed in one of `segments`, as `Copies::delta`. May wait for the disk.
+    pub fn delta(&self, segment: &Segment, known: Settled) -> Result<Delta> {
         let copies =
             self.db().copies().ok_or(Error::Storage(storage::Error::Malformed { what: "segment" }))?;
-        let delta = copies.delta(segment, self.ts())?;
+        let delta = copies.delta(segment, self.ts(), known)?;
         self.check()?;
         Ok(delta)
     }

@@ -1,11 +1,14 @@
 //! The tables whose columnar copies want work, and what has been done with copies. `exec::batch::columnar` does the work.
 
+use super::SqlNode;
+use crate::Result;
 use crate::table::TableCodec;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use storage::key::prefix_span;
 
 /// Tables that are remembered for one scan; with more of them the memory starts anew.
 const MOST_SEEN: usize = 65_536;
@@ -29,10 +32,29 @@ struct State {
     /// Tables without a copy that have been scanned.
     seen: FxHashSet<u64>,
     in_work: FxHashSet<u64>,
+    /// The first keys of the tables whose copies have been read or worked on since `drop_unused_copies`.
+    used: FxHashSet<Vec<u8>>,
 }
 
 /// Nobody else works on a table's copy until it is dropped.
 pub(crate) struct InWork<'w>(&'w ColumnarWork, u64);
+
+impl SqlNode {
+    /// Gives up the copies that have been neither read nor worked on since the last call.
+    pub fn drop_unused_copies(&self) -> Result<()> {
+        let Some(copies) = self.db.copies() else { return Ok(()) };
+        let mut unused = copies.segments(&txn::lasting());
+        let used = std::mem::take(&mut self.columnar.state.lock().used);
+        let kept = used.iter().flat_map(|prefix| copies.segments(&prefix_span(prefix)));
+        let kept: FxHashSet<u64> = kept.map(|segment| segment.id).collect();
+        unused.retain(|segment| !kept.contains(&segment.id));
+        if !unused.is_empty() {
+            tracing::info!(segments = unused.len(), "columnar copies that nobody reads are dropped");
+            copies.discard(&unused)?;
+        }
+        Ok(())
+    }
+}
 
 impl ColumnarWork {
     /// Notes a scan of a table without a copy; answers whether it had one before.
@@ -42,6 +64,10 @@ impl ColumnarWork {
             state.seen.clear();
         }
         !state.seen.insert(codec.table.storage_id)
+    }
+
+    pub(crate) fn note_use(&self, codec: &TableCodec) {
+        self.state.lock().note_use(codec);
     }
 
     /// Queues a table. `true`: nobody serves the queue, and the caller has to.
@@ -65,8 +91,18 @@ impl ColumnarWork {
     /// `None`: somebody else is at it.
     pub(crate) fn begin(&self, codec: &TableCodec) -> Option<InWork<'_>> {
         let table = codec.table.storage_id;
-        let is_free = self.state.lock().in_work.insert(table);
+        let mut state = self.state.lock();
+        state.note_use(codec);
+        let is_free = state.in_work.insert(table);
         is_free.then(|| InWork(self, table))
+    }
+}
+
+impl State {
+    fn note_use(&mut self, codec: &TableCodec) {
+        if !self.used.contains(codec.prefix()) {
+            self.used.insert(codec.prefix().to_vec());
+        }
     }
 }
 

@@ -10,15 +10,15 @@
 //!
 //! Locks, in order: the list of tables, a table's slots.
 
+use super::patch::Patch;
 use datafusion::arrow::array::ArrayRef;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use storage::Ts;
 use storage::engine::Span;
-use txn::{KvBlock, Stamp};
+use txn::Stamp;
 
 /// The kept columns of all tables.
 #[derive(Default)]
@@ -63,17 +63,6 @@ pub(crate) enum Kept {
     Batches(Arc<[ArrayRef]>),
     Patch(Arc<Patch>),
     Rows(usize),
-}
-
-/// What makes a segment's rows those of a snapshot.
-#[derive(Default)]
-pub(crate) struct Patch {
-    /// See `Delta::lasts`.
-    pub(crate) lasts: Option<(Ts, u64)>,
-    /// Places of the segment's rows that do not count, ascending.
-    pub(crate) stale: Vec<usize>,
-    /// The rows that do, ascending by key.
-    pub(crate) rows: KvBlock,
 }
 
 /// A slot that scans have wanted, all pieces together.

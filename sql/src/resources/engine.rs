@@ -8,12 +8,12 @@ use super::threads::{Priority, ThreadSet};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::SessionState;
 use datafusion::execution::context::QueryPlanner;
 use datafusion::execution::disk_manager::DiskManagerBuilder;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::execution::{SessionState, TaskContext};
 use datafusion::optimizer::{Optimizer, OptimizerRule};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::execute_stream;
@@ -48,6 +48,10 @@ const SHARED_TABLE_ROWS: usize = 4 << 20;
 /// Bytes of such a row: a key and a value.
 const NARROW_ROW: usize = 16;
 
+/// A join looks integers up in an array, without hashing, if they span no more than twice the rows of the query's largest
+/// table, and if the array takes no more than this part of the memory.
+const ARRAY_PART: usize = 64;
+
 /// Batches that wait for the session to send them.
 const BATCHES_AHEAD: usize = 2;
 
@@ -62,6 +66,8 @@ pub struct Engine {
     /// Those that may run at once: more would only take memory and processors from each other.
     turns: Arc<Semaphore>,
     calls: Semaphore,
+    /// The most places of a join's array.
+    array_places: usize,
     /// Queries compute, and wait for the disk, on threads of their own: the network's stay free.
     normal: ThreadSet,
     low: ThreadSet,
@@ -114,6 +120,7 @@ impl Engine {
             parallel,
             turns,
             calls: Semaphore::new(MOST_CALLS),
+            array_places: memory / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MOST_CALLS)?,
             low: ThreadSet::new(Priority::Low, cores, MOST_CALLS)?,
         })
@@ -154,15 +161,16 @@ impl Engine {
         })
     }
 
-    /// Starts a query.
+    /// Starts a query whose largest table has so many rows.
     pub(crate) fn start(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         threads: Threads,
         priority: Priority,
+        most_rows: f64,
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
-        let context = self.session(threads).task_ctx();
+        let context = self.context(threads, most_rows);
         let turns = (threads == Threads::All).then(|| self.turns.clone());
         let run = async move {
             let mut turn = match turns {
@@ -191,6 +199,17 @@ impl Engine {
             Priority::Low => self.spawn_low(run)?,
         };
         Ok(Batches { rows, task })
+    }
+
+    fn context(&self, threads: Threads, most_rows: f64) -> Arc<TaskContext> {
+        let session = self.session(threads);
+        if threads != Threads::All {
+            return session.task_ctx();
+        }
+        let mut config = session.config().clone();
+        let places = &mut config.options_mut().execution.perfect_hash_join_small_build_threshold;
+        *places = self.array_places.min((2.0 * most_rows) as usize).max(*places);
+        Arc::new(TaskContext::from(session).with_session_config(config))
     }
 
     /// Runs work that may compute for long on the threads of queries.
@@ -249,7 +268,8 @@ fn state(
     let once = inner.is_some();
     options.optimizer.enable_join_dynamic_filter_pushdown = once;
     options.optimizer.enable_topk_dynamic_filter_pushdown = once;
-    options.optimizer.enable_aggregate_dynamic_filter_pushdown = once;
+    // It loses rows: see `exec::batch::scan::lead`.
+    options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
     let tuning = &mut options.optimizer;
     tuning.hash_join_single_partition_threshold_rows =
         tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);

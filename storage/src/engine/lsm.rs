@@ -43,7 +43,7 @@ use super::{
 };
 use crate::{Error, Result, Ts};
 use copies::Directory;
-pub use copies::{Copies, CopyTotals, Delta, Draft, Segment};
+pub use copies::{Copies, CopyTotals, Delta, Draft, Segment, Settled};
 use gc::Garbage;
 pub use options::LsmOptions;
 use purge::Purges;

@@ -19,7 +19,7 @@ pub enum Zone {
 }
 
 impl Zone {
-    pub(super) fn of(batches: &[ArrayRef]) -> Zone {
+    pub fn of(batches: &[ArrayRef]) -> Zone {
         let all = batches.iter();
         let zone = match batches.first().map(|batch| batch.data_type()) {
             Some(DataType::Int16) => integers::<Int16Type>(batches),

@@ -17,7 +17,7 @@ use crate::table::{Columnar, TableCodec};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use due::{Care, Stretch};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Between two looks at the tables that have a parameter.
 const TURN: Duration = Duration::from_secs(1);
@@ -27,6 +27,8 @@ const REST: Duration = Duration::from_millis(200);
 const LONG_REST: Duration = Duration::from_secs(30);
 /// Between two looks at what ANALYZE waits for.
 const POLL: Duration = Duration::from_millis(10);
+/// A copy goes that nobody has used between two looks that lie so far apart. One that is `on` is used by every turn.
+const UNUSED: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Segments that are worth a flush of the engine, so that a crash does not take them.
 const WORTH_FLUSH: usize = 8;
 
@@ -34,10 +36,15 @@ const WORTH_FLUSH: usize = 8;
 pub(crate) fn start(node: &Arc<SqlNode>) -> Result<()> {
     let weak = Arc::downgrade(node);
     let turns = async move {
+        let mut looked = Instant::now();
         loop {
             tokio::time::sleep(TURN).await;
             let Some(node) = weak.upgrade() else { return };
-            if let Err(error) = turn(&node) {
+            let mut done = turn(&node);
+            if looked.elapsed() >= UNUSED {
+                (done, looked) = (done.and(node.drop_unused_copies()), Instant::now());
+            }
+            if let Err(error) = done {
                 tracing::warn!(%error, "columnar copies");
             }
         }

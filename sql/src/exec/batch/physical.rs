@@ -4,6 +4,7 @@ use super::apply::ApplyNode;
 use super::env::QueryEnv;
 use super::in_order::in_written_order;
 use super::recursive::RecursiveNode;
+use super::scan::{lead_scans, most_rows};
 use super::sort::without_large_heaps;
 use super::unary::UnaryNode;
 use super::up_to_error::up_to_errors;
@@ -27,7 +28,6 @@ use std::sync::atomic::Ordering;
 /// A planned query.
 pub(crate) struct Planned {
     pub(super) plan: Arc<dyn ExecutionPlan>,
-
     threads: Threads,
 }
 
@@ -39,13 +39,13 @@ impl Planned {
             Threads::Short | Threads::One => plan.and_then(in_written_order),
             Threads::All => plan,
         };
-        Ok(Planned { plan: plan.map_err(from_df)?, threads })
+        Ok(Planned { plan: plan.inspect(lead_scans).map_err(from_df)?, threads })
     }
 
     pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
         let is_urgent = self.threads == Threads::Short || env.session.holds_locks.load(Ordering::Relaxed);
         let priority = if is_urgent { Priority::Normal } else { Priority::Low };
-        env.session.node.engine.start(self.plan.clone(), self.threads, priority)
+        env.session.node.engine.start(self.plan.clone(), self.threads, priority, most_rows(&self.plan))
     }
 
     /// The same for a client, who gets the rows before an error if the query is short.

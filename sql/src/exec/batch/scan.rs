@@ -2,16 +2,20 @@
 //!
 //! `input` goes through the tables: one scan reads all members of a `family`. A large one is `cut` into `pieces`, each a
 //! `segment` of its columnar copy, which its `zone`s may rule out, or a `piece` of rows (`decode`). Columns of both stay
-//! in memory (`resources::columns`). All pass the `sieve`, and `run` gathers what is left into full batches.
+//! in memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `sieve`, and `run` gathers what is
+//! left into full batches. A query for the ends of an order has segments `lead` that promise most.
 
 mod cut;
 mod family;
 mod input;
+mod lead;
+mod overlay;
 mod piece;
 mod pieces;
 mod run;
 mod segment;
 mod sieve;
+mod step;
 mod zone;
 
 use super::decode::shows_writers;
@@ -33,12 +37,14 @@ use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream;
 use input::{Input, Manner, Shared};
+use lead::Wanted;
 use run::Running;
 use sieve::Sieve;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub(super) use family::{Counts, Family, Member};
+pub(super) use lead::lead_scans;
 pub(super) use run::COUNTS;
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
@@ -63,6 +69,12 @@ pub(super) struct ScanPlan {
     pub(super) shown: Arc<ShownScan>,
 }
 
+impl ScanPlan {
+    fn rows(&self) -> f64 {
+        self.family.as_ref().map_or(self.size.all, |family| family.scanned)
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct ScanExec {
     plan: Arc<ScanPlan>,
@@ -70,6 +82,8 @@ pub(super) struct ScanExec {
     partitions: usize,
     /// There are so many rows that tables are read in pieces, whose columns may be in memory.
     large: bool,
+    /// Told when the whole plan is there.
+    wanted: OnceLock<Wanted>,
     /// What the partitions of one run share.
     shared: Arc<Shared>,
     properties: Arc<PlanProperties>,
@@ -79,8 +93,7 @@ pub(super) struct ScanExec {
 impl ScanExec {
     pub(super) fn new(plan: ScanPlan, env: Arc<QueryEnv>, partitions: usize) -> ScanExec {
         let plain = !shows_writers(&plan.positions, plan.read.codec.width());
-        let rows = plan.family.as_ref().map_or(plan.size.all, |family| family.scanned);
-        let large = matches!(plan.read.access, Access::Rows(_)) && rows >= ONE_PARTITION && plain;
+        let large = matches!(plan.read.access, Access::Rows(_)) && plan.rows() >= ONE_PARTITION && plain;
         let partitions = if large { partitions } else { 1 };
         let output: Vec<PlanColumn> = plan.output.iter().map(|at| plan.columns[*at].clone()).collect();
         let properties = PlanProperties::new(
@@ -94,6 +107,7 @@ impl ScanExec {
             env,
             partitions,
             large,
+            wanted: OnceLock::new(),
             shared: Arc::default(),
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
@@ -122,6 +136,12 @@ impl ScanExec {
         let plan = ScanPlan { dynamic_filters, ..(*self.plan).clone() };
         ScanExec::new(plan, self.env.clone(), self.partitions)
     }
+}
+
+/// The rows of the largest table that a plan scans.
+pub(super) fn most_rows(plan: &Arc<dyn ExecutionPlan>) -> f64 {
+    let own = plan.downcast_ref::<ScanExec>().map_or(0.0, |scan| scan.plan.rows());
+    plan.children().into_iter().map(most_rows).fold(own, f64::max)
 }
 
 impl DisplayAs for ScanExec {
@@ -170,7 +190,8 @@ impl ExecutionPlan for ScanExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let memory = context.memory_pool().clone();
         let shared = if self.is_parallel() { self.shared.clone() } else { Arc::default() };
-        let sieve = Sieve::new(&self.plan, self.schema());
+        let wanted = self.wanted.get().cloned().unwrap_or_default();
+        let sieve = Sieve::new(&self.plan, self.schema(), wanted, shared.best.clone());
         let input = Input::new(&self.plan, &self.env, self.manner(), shared, sieve, memory);
         let (rows, batch) = (self.schema(), context.session_config().batch_size());
         let running = Running::new(self.env.clone(), input, rows, batch, &self.metrics, partition);

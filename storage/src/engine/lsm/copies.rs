@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 pub(super) use directory::Directory;
 pub use draft::Draft;
-pub use segment::{Delta, Segment};
+pub use segment::{Delta, Segment, Settled};
 
 use super::super::{Engine as _, ReadMode, Span};
 use super::LsmEngine;
@@ -53,9 +53,10 @@ impl Copies<'_> {
         self.0.copies.totals()
     }
 
-    /// The marked keys of a segment, as a reader at `ts` sees them.
-    pub fn delta(&self, segment: &Segment, ts: Ts) -> Result<Delta> {
-        segment.delta(&self.0.snapshot(), ts)
+    /// The marked keys of a segment as a reader at `ts` sees them, but for those that are `known` from earlier
+    /// deltas, which must be good for `ts`.
+    pub fn delta(&self, segment: &Segment, ts: Ts, known: Settled) -> Result<Delta> {
+        segment.delta(&self.0.snapshot(), ts, known)
     }
 
     /// Begins a segment at the first key of a span.

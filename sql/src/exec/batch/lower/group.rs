@@ -237,7 +237,8 @@ impl Lowerer {
     ) -> Option<(Arc<AggregateUDF>, Vec<DfExpr>)> {
         let is_native = |ty: &Oid| key_class(*ty, &self.env.catalog) == Ok(KeyClass::Native);
         match (name, types) {
-            ("count", []) => Some((count_udaf(), vec![lit(1i64)])),
+            // The argument is written out for each row: a bit, here.
+            ("count", []) => Some((count_udaf(), vec![lit(true)])),
             ("count", [_]) if !call.distinct => Some((count_udaf(), exprs.to_vec())),
             ("min" | "max", [ty]) if is_native(ty) && !matches!(*ty, Oid::BOOL | Oid::UUID) => {
                 let function = if name == "min" { min_udaf() } else { max_udaf() };

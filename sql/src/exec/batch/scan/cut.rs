@@ -75,7 +75,10 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
     }
     match copy.is_empty() {
         true => cut.without_copy(part, memory).await?,
-        false => cut.with_copy(part, &copy, memory).await?,
+        false => {
+            env.session.node.columnar.note_use(codec);
+            cut.with_copy(part, &copy, memory).await?;
+        }
     }
     Ok(cut)
 }

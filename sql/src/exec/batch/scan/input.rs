@@ -4,6 +4,7 @@
 //! columnar copy, is read in `pieces`. The members of a family are read so one after the other.
 
 use super::cut::{copy_of, is_allowed, serves};
+use super::lead::Best;
 use super::pieces::{Pieces, Taker};
 use super::sieve::Sieve;
 use super::{Member, ONE_PARTITION, ScanPlan};
@@ -18,6 +19,7 @@ use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
 
 /// What is left of some rows behind the sieve.
@@ -77,9 +79,13 @@ impl Manner {
     }
 }
 
-/// What the partitions of one run share: the tables that it reads.
+/// What the partitions of one run share.
 #[derive(Debug, Default)]
-pub(super) struct Shared(OnceCell<Vec<Share>>);
+pub(super) struct Shared {
+    /// The tables that it reads.
+    tables: OnceCell<Vec<Share>>,
+    pub(super) best: Arc<Best>,
+}
 
 /// A table of one run.
 #[derive(Debug)]
@@ -121,6 +127,11 @@ impl Part {
         };
         Ok(Part { member: place, read: read.clone(), positions, rows })
     }
+
+    /// The decoded column of that number in a segment.
+    pub(super) fn chunk<'c>(&self, contents: &'c Contents, column: usize) -> Option<&'c Chunk> {
+        contents.chunk(self.read.codec.copy_form().column(self.positions[column])?)
+    }
 }
 
 enum Source {
@@ -142,6 +153,11 @@ impl Input {
         memory: Arc<dyn MemoryPool>,
     ) -> Input {
         Input { plan: plan.clone(), env: env.clone(), memory, manner, sieve, shared, next: 0, reading: None }
+    }
+
+    /// Whether rows that go out early spare reading others.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.sieve.has_first_rows()
     }
 
     /// The member of the family that what came last is of.
@@ -174,7 +190,8 @@ impl Input {
     /// The next table that has work for this partition. One of few rows is read by the first that comes to it.
     async fn next_table(&mut self) -> Result<Option<(Part, Source)>> {
         let shared = self.shared.clone();
-        let shares = shared.0.get_or_try_init(|| std::future::ready(shares(&self.plan, &self.env))).await?;
+        let shares =
+            shared.tables.get_or_try_init(|| std::future::ready(shares(&self.plan, &self.env))).await?;
         while let Some(share) = shares.get(self.next) {
             self.next += 1;
             self.env.cancel.check()?;
@@ -190,7 +207,7 @@ impl Input {
             }
             let room = if member.is_some() { BATCH_ROWS.min(part.rows as usize) } else { BATCH_ROWS };
             let source = match by_pieces {
-                true => Source::Pieces(Taker::new(&share.pieces, &self.memory)),
+                true => Source::Pieces(Taker::new(&share.pieces, &self.memory, self.manner.parallel)),
                 false => Source::Rows {
                     cursor: None,
                     decoder: RowDecoder::new(&part.read.codec, &part.positions, room),

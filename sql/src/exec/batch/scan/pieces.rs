@@ -12,6 +12,7 @@ use crate::{Result, SqlError};
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::Poll;
 use tokio::sync::OnceCell;
 
 /// The pieces of a table, and which one is next.
@@ -33,11 +34,13 @@ pub(super) struct Taker {
     pool: Arc<dyn MemoryPool>,
     /// The piece of rows in hand.
     reader: Option<PieceReader>,
+    /// There are other partitions.
+    is_parallel: bool,
 }
 
 impl Taker {
-    pub(super) fn new(pieces: &Arc<Pieces>, pool: &Arc<dyn MemoryPool>) -> Taker {
-        Taker { pieces: pieces.clone(), pool: pool.clone(), reader: None }
+    pub(super) fn new(pieces: &Arc<Pieces>, pool: &Arc<dyn MemoryPool>, is_parallel: bool) -> Taker {
+        Taker { pieces: pieces.clone(), pool: pool.clone(), reader: None, is_parallel }
     }
 
     pub(super) async fn next(
@@ -54,8 +57,12 @@ impl Taker {
     async fn sift(&mut self, part: &Part, env: &QueryEnv, sieve: &Sieve) -> Result<Option<Sifted>> {
         let memory = self.pool.downcast_ref::<QueryMemory>();
         let memory = memory.ok_or_else(|| SqlError::internal("a scan outside of the memory of queries"))?;
-        let (codec, cut) =
-            (&part.read.codec, self.pieces.cut.get_or_try_init(|| cut::cut(part, env, memory)).await?);
+        let ordered = || async {
+            let mut cut = cut::cut(part, env, memory).await?;
+            sieve.order(&mut cut.pieces, part);
+            Ok::<_, SqlError>(cut)
+        };
+        let (codec, cut) = (&part.read.codec, self.pieces.cut.get_or_try_init(ordered).await?);
         loop {
             if let Some(reader) = &mut self.reader {
                 if let Some((columns, rows)) = reader.next(codec, env)? {
@@ -66,6 +73,9 @@ impl Taker {
                     columnar::wish(&env.session.node, codec);
                 }
                 self.reader = None;
+            }
+            if self.is_parallel {
+                make_way().await;
             }
             let piece = cut.pieces.get(self.pieces.next.fetch_add(1, Ordering::Relaxed));
             self.reader = Some(match (piece, &cut.kept) {
@@ -84,4 +94,19 @@ impl Taker {
             });
         }
     }
+}
+
+/// Goes to the end of the thread's queue. A partition that has waited for this one, for the cut or for a join's table, is
+/// next on this very thread, where no other thread may take it from; and DataFusion interrupts no scan below an exchange.
+/// Unlike `yield_now` this wakes an idle thread.
+async fn make_way() {
+    let mut has_waited = false;
+    std::future::poll_fn(|cx| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }

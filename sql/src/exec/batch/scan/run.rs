@@ -79,6 +79,9 @@ impl Running {
                 false => self.out.push_batch(batch).map_err(of_arrow)?,
             }
         }
+        if self.input.as_ref().is_some_and(Input::is_urgent) {
+            self.out.finish_buffered_batch().map_err(of_arrow)?;
+        }
         Ok(())
     }
 

@@ -5,13 +5,15 @@
 
 use super::cut::Cut;
 use super::input::{Origin, Part, Sifted};
+use super::overlay::overlay;
 use super::sieve::Sieve;
 use crate::exec::batch::columnar::{self, stored};
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
-use crate::resources::columns::{Kept, Patch, Slot};
+use crate::resources::columns::{Kept, Slot};
 use crate::resources::memory::QueryMemory;
+use crate::resources::patch::Patch;
 use crate::table::CopyForm;
 use crate::{Oid, Result, SqlError, txn_error};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder};
@@ -21,12 +23,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::engine::lsm::Segment;
+use txn::KvBlock;
 
-/// What changes cost a reader, in rows of a scan (`Segment::pay`): leaving stale rows out, and fetching a changed one.
-const MASK_TOLL: u64 = 128;
+/// What changes cost a reader, in rows of a scan (`Segment::pay`): looking at them at all, and fetching a changed one.
+const LOOK_TOLL: u64 = 128;
 const FETCH_TOLL: u64 = 6;
-/// Memory of a changed row beside its bytes.
-const PATCH_ROW_BYTES: usize = 32;
 
 pub(super) struct SegmentRead<'r> {
     part: &'r Part,
@@ -34,7 +35,7 @@ pub(super) struct SegmentRead<'r> {
     cut: &'r Cut,
     memory: &'r QueryMemory,
     segment: &'r Arc<Segment>,
-    held: FxHashMap<Slot, Arc<[ArrayRef]>>,
+    keys: Option<Arc<[ArrayRef]>>,
     /// The file has been opened.
     is_read: bool,
     damage: Option<storage::Error>,
@@ -48,16 +49,7 @@ impl<'r> SegmentRead<'r> {
         memory: &'r QueryMemory,
         segment: &'r Arc<Segment>,
     ) -> SegmentRead<'r> {
-        SegmentRead {
-            part,
-            env,
-            cut,
-            memory,
-            segment,
-            held: FxHashMap::default(),
-            is_read: false,
-            damage: None,
-        }
+        SegmentRead { part, env, cut, memory, segment, keys: None, is_read: false, damage: None }
     }
 
     /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been given up.
@@ -79,30 +71,40 @@ impl<'r> SegmentRead<'r> {
     fn sift(&mut self, sieve: &Sieve) -> Result<Sifted> {
         self.cut.view.check().map_err(txn_error)?;
         let (part, contents, patch) = (self.part, &self.segment.contents, self.patch()?);
-        let chunk = |at: usize| contents.chunk(part.read.codec.copy_form().column(part.positions[at])?);
         let (mut sifted, work) = (Sifted::none(Origin::Skipped), &self.env.session.node.columnar);
-        if sieve.excludes(contents.rows, &chunk) {
+        if sieve.excludes(contents.rows, &|at| part.chunk(contents, at)) {
             work.segments_skipped.fetch_add(1, Ordering::Relaxed);
+            self.sift_rows(sieve, &patch.replacing, &mut sifted)?;
         } else {
-            self.sift_file(sieve, patch.as_ref().map_or(&[][..], |patch| &patch.stale), &mut sifted)?;
+            self.sift_file(sieve, &patch, &mut sifted)?;
             sifted.origin = if self.is_read { Origin::Segment } else { Origin::KeptSegment };
             work.segments_read.fetch_add(1, Ordering::Relaxed);
         }
-        if let Some(patch) = patch {
-            self.sift_changed(sieve, &patch, &mut sifted)?;
-        }
+        self.sift_rows(sieve, &patch.added, &mut sifted)?;
         Ok(sifted)
     }
 
-    fn sift_file(&mut self, sieve: &Sieve, stale: &[usize], sifted: &mut Sifted) -> Result<()> {
+    fn sift_file(&mut self, sieve: &Sieve, patch: &Patch, sifted: &mut Sifted) -> Result<()> {
         let (wanted, positions) = (self.wanted()?, &self.part.positions);
+        let replacing = match patch.places.len() {
+            0 => vec![],
+            rows => self.decoded(&patch.replacing, 0..rows)?,
+        };
+        let mut columns: Vec<Option<Arc<[ArrayRef]>>> = vec![None; positions.len()];
         for at in wanted.start / BATCH_ROWS..wanted.end.div_ceil(BATCH_ROWS) {
             self.env.cancel.check()?;
             let rows = at * BATCH_ROWS..self.segment.contents.rows.min((at + 1) * BATCH_ROWS);
-            let chosen = chosen(&rows, &wanted, stale);
+            let chosen = chosen(&rows, &wanted, &patch.gone);
             sifted.rows += chosen.count_set_bits();
             let mut fetch = |column: usize| {
-                let batch = self.batches(Slot::Column(positions[column]))?.get(at).cloned();
+                if columns[column].is_none() {
+                    let filed = self.batches(Slot::Column(positions[column]))?;
+                    columns[column] = Some(match replacing.get(column) {
+                        Some(values) => overlay(filed, &patch.places, values)?,
+                        None => filed,
+                    });
+                }
+                let batch = columns[column].as_ref().and_then(|batches| batches.get(at)).cloned();
                 batch
                     .filter(|batch| batch.len() == rows.len())
                     .ok_or_else(|| SqlError::internal("a segment of other rows"))
@@ -112,18 +114,23 @@ impl<'r> SegmentRead<'r> {
         Ok(())
     }
 
-    fn sift_changed(&self, sieve: &Sieve, patch: &Patch, sifted: &mut Sifted) -> Result<()> {
-        let (codec, block) = (&self.part.read.codec, &patch.rows);
+    /// Those in the span of the scan.
+    fn sift_rows(&self, sieve: &Sieve, block: &KvBlock, sifted: &mut Sifted) -> Result<()> {
         let below = |bound: &[u8]| partition_point(block.len(), |row| block.key(row) < bound);
         let (from, to) = (below(&self.cut.span.lo), below(&self.cut.span.hi));
         for start in (from..to).step_by(BATCH_ROWS) {
             let rows = start..to.min(start + BATCH_ROWS);
-            let mut decoder = RowDecoder::new(codec, &self.part.positions, rows.len());
-            decoder.push(codec, block, rows.clone())?;
             sifted.rows += rows.len();
-            sifted.batches.extend(sieve.sift_all(&decoder.finish(), rows.len())?);
+            sifted.batches.extend(sieve.sift_all(&self.decoded(block, rows.clone())?, rows.len())?);
         }
         Ok(())
+    }
+
+    fn decoded(&self, block: &KvBlock, rows: Range<usize>) -> Result<Vec<ArrayRef>> {
+        let codec = &self.part.read.codec;
+        let mut decoder = RowDecoder::new(codec, &self.part.positions, rows.len());
+        decoder.push(codec, block, rows)?;
+        Ok(decoder.finish())
     }
 
     /// The places of the rows that lie in the span of the scan.
@@ -137,56 +144,45 @@ impl<'r> SegmentRead<'r> {
     /// How many rows lie before a key of the table, and whether the next one has it.
     fn place(&mut self, key: &[u8]) -> Result<(usize, bool)> {
         let (key, rows) = (self.part.read.codec.key_suffix(key), self.segment.contents.rows);
-        let batches = self.batches(Slot::Keys)?;
+        let batches = self.keys.take().map_or_else(|| self.batches(Slot::Keys), Ok)?;
+        let batches = self.keys.insert(batches);
         let key_at = |row: usize| batches[row / BATCH_ROWS].as_binary_view().value(row % BATCH_ROWS);
         let before = partition_point(rows, |row| key_at(row) < key);
         Ok((before, before < rows && key_at(before) == key))
     }
 
-    /// `None`: nothing has changed.
-    fn patch(&mut self) -> Result<Option<Arc<Patch>>> {
-        let Some(changed) = self.segment.changed() else { return Ok(None) };
-        let holds = |patch: &Patch| {
-            patch.lasts.is_some_and(|(since, of)| of == changed && since <= self.cut.view.ts())
+    fn patch(&mut self) -> Result<Arc<Patch>> {
+        let Some(changed) = self.segment.changed() else { return Ok(Arc::default()) };
+        let kept = match self.cut.kept.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id)) {
+            Some(Kept::Patch(patch)) => patch,
+            _ => Arc::default(),
         };
-        let patch = match self.cut.kept.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id)) {
-            Some(Kept::Patch(patch)) if holds(&patch) => patch,
-            _ => self.new_patch()?,
-        };
-        self.segment.pay(MASK_TOLL + patch.rows.len() as u64 / 2);
+        let mut patch = if kept.settled.since <= self.cut.view.ts() { kept.clone() } else { Arc::default() };
+        if patch.settled.through < changed {
+            patch = Arc::new(self.caught_up(&patch)?);
+        }
+        if patch.settled.through > kept.settled.through {
+            self.keep(Slot::Patch, Kept::Patch(patch.clone()), patch.bytes());
+        }
+        self.segment.pay(LOOK_TOLL + patch.rows() as u64 / 2);
         if columnar::is_worn(self.segment) {
             columnar::wish(&self.env.session.node, &self.part.read.codec);
-        }
-        Ok(Some(patch))
-    }
-
-    fn new_patch(&mut self) -> Result<Arc<Patch>> {
-        let delta = self.cut.view.delta(self.segment).map_err(txn_error)?;
-        self.segment.pay(FETCH_TOLL * delta.rows.len() as u64);
-        let mut patch = Patch { lasts: delta.lasts, ..Patch::default() };
-        for (key, row) in &delta.rows {
-            if let (place, true) = self.place(key)? {
-                patch.stale.push(place);
-            }
-            if let Some(row) = row {
-                patch.rows.push(key, row);
-            }
-        }
-        let (bytes, patch) = (patch.rows.bytes() + delta.rows.len() * PATCH_ROW_BYTES, Arc::new(patch));
-        if patch.lasts.is_some() {
-            self.keep(Slot::Patch, Kept::Patch(patch.clone()), bytes);
         }
         Ok(patch)
     }
 
+    fn caught_up(&mut self, patch: &Patch) -> Result<Patch> {
+        let delta = self.cut.view.delta(self.segment, patch.settled).map_err(txn_error)?;
+        self.segment.pay(FETCH_TOLL * delta.rows.len() as u64);
+        let places =
+            delta.rows.iter().map(|(key, _)| self.place(key).map(|(place, has)| has.then_some(place)));
+        Ok(patch.with(&delta, &places.collect::<Result<Vec<_>>>()?))
+    }
+
     /// A column, from memory or from the file.
-    fn batches(&mut self, slot: Slot) -> Result<&Arc<[ArrayRef]>> {
-        if !self.held.contains_key(&slot) {
-            let kept = self.cut.kept.as_ref().and_then(|table| table.batches(slot, self.segment.id));
-            let batches = kept.map_or_else(|| self.read(slot), Ok)?;
-            self.held.insert(slot, batches);
-        }
-        Ok(&self.held[&slot])
+    fn batches(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
+        let kept = self.cut.kept.as_ref().and_then(|table| table.batches(slot, self.segment.id));
+        kept.map_or_else(|| self.read(slot), Ok)
     }
 
     fn read(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
@@ -218,14 +214,14 @@ impl<'r> SegmentRead<'r> {
     }
 }
 
-/// Of the `rows` of one batch, those that are `wanted` and not `stale`.
-fn chosen(rows: &Range<usize>, wanted: &Range<usize>, stale: &[usize]) -> BooleanBuffer {
+/// Of the `rows` of one batch, those that are `wanted` and not `gone`.
+fn chosen(rows: &Range<usize>, wanted: &Range<usize>, gone: &[usize]) -> BooleanBuffer {
     let (from, to) = (wanted.start.clamp(rows.start, rows.end), wanted.end.clamp(rows.start, rows.end));
     let mut chosen = BooleanBufferBuilder::new(rows.len());
     chosen.append_n(from - rows.start, false);
     chosen.append_n(to - from, true);
     chosen.append_n(rows.end - to, false);
-    let here = stale[stale.partition_point(|row| *row < from)..].iter().take_while(|row| **row < to);
+    let here = gone[gone.partition_point(|row| *row < from)..].iter().take_while(|row| **row < to);
     here.for_each(|row| chosen.set_bit(row - rows.start, false));
     chosen.finish()
 }

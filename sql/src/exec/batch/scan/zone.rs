@@ -57,16 +57,12 @@ pub(super) fn may_pass(condition: &Expr, rows: usize, chunks: Chunks<'_, '_>) ->
     }
 }
 
-/// Whether it is the filter of an operator above that wants all rows so far.
-pub(super) fn is_open(condition: &Expr) -> bool {
-    current(condition).is_some_and(|now| truth(&now) == Some(true))
-}
-
-fn current(condition: &Expr) -> Option<Expr> {
+/// What the filter of an operator above wants now; `None`: it is no such filter.
+pub(super) fn current(condition: &Expr) -> Option<Expr> {
     condition.downcast_ref::<DynamicFilterPhysicalExpr>()?.current().ok()
 }
 
-fn truth(condition: &Expr) -> Option<bool> {
+pub(super) fn truth(condition: &Expr) -> Option<bool> {
     match condition.downcast_ref::<Literal>()?.value() {
         ScalarValue::Boolean(truth) => *truth,
         _ => None,

@@ -1,6 +1,6 @@
 //! A segment, and the keys that have changed since it was made.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed, Ordering::SeqCst};
 
@@ -14,7 +14,7 @@ use crate::vfs::RealVfs;
 use crate::{Result, Ts, mvcc};
 
 /// Memory of a mark beside its key.
-const MARK_BYTES: usize = 40;
+const MARK_BYTES: usize = 48;
 /// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
 const MOST_MARKED_PART: usize = 8;
 /// Marks that a segment of any size takes.
@@ -32,18 +32,27 @@ pub struct Segment {
     pub shape: u64,
     pub contents: Contents,
     path: PathBuf,
-    marks: Mutex<BTreeSet<Box<[u8]>>>,
+    /// Each key with the version of the engine that has written it last.
+    marks: Mutex<BTreeMap<Box<[u8]>, u64>>,
     /// The version of the engine whose write came last; 0: there is no mark. Changes under `marks`.
     changed: AtomicU64,
     toll: AtomicU64,
 }
 
-/// The marked keys of a segment, ascending, each with the row that a reader sees.
+/// Marked keys of a segment, ascending, each with the row that a reader sees.
 #[derive(Debug)]
 pub struct Delta {
     pub rows: Vec<(Box<[u8]>, Option<Value>)>,
-    /// It is the same for every reader from this timestamp on, for as long as `Segment::changed` answers this number.
-    pub lasts: Option<(Ts, u64)>,
+    /// With the deltas that it goes on from.
+    pub settled: Settled,
+}
+
+/// What a delta is good for: a reader at or above `since` sees the same rows under all keys that no version of the engine
+/// after `through` has written. The default is that of no delta.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Settled {
+    pub since: Ts,
+    pub through: u64,
 }
 
 impl Segment {
@@ -91,30 +100,35 @@ impl Segment {
     pub(super) fn mark(&self, key: &[u8], version: u64) -> usize {
         let mut marks = self.marks.lock();
         self.changed.store(version, SeqCst);
-        if marks.contains(key) {
+        if let Some(last) = marks.get_mut(key) {
+            *last = version;
             return 0;
         }
-        marks.insert(key.into());
+        marks.insert(key.into(), version);
         key.len() + MARK_BYTES
     }
 
     pub(super) fn mark_bytes(&self) -> usize {
-        self.marks.lock().iter().map(|key| key.len() + MARK_BYTES).sum()
+        self.marks.lock().keys().map(|key| key.len() + MARK_BYTES).sum()
     }
 
     /// The snapshot is from before the look at the marks: a change that it shows has made all of its marks.
-    pub(super) fn delta(&self, snapshot: &LsmSnapshot, ts: Ts) -> Result<Delta> {
+    pub(super) fn delta(&self, snapshot: &LsmSnapshot, ts: Ts, known: Settled) -> Result<Delta> {
         let (keys, changed): (Vec<_>, _) = {
             let marks = self.marks.lock();
-            (marks.iter().cloned().collect(), self.changed.load(SeqCst))
+            let later = marks.iter().filter(|(_, written)| **written > known.through);
+            (later.map(|(key, written)| (key.clone(), *written)).collect(), self.changed.load(SeqCst))
         };
-        let (mut rows, mut newest) = (Vec::with_capacity(keys.len()), Ts::ZERO);
-        for key in keys {
+        let mut rows = Vec::with_capacity(keys.len());
+        let mut settled = Settled { since: known.since, through: changed.min(snapshot.version()) };
+        for (key, written) in keys {
             let mut version = snapshot.get_le_ts(&key, Ts::MAX, ReadMode::Block)?;
-            let at = version.as_ref().map_or(Ts::ZERO, |(at, _)| *at);
-            newest = newest.max(at);
-            if at > ts {
-                version = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;
+            match version.as_ref().map_or(Ts::ZERO, |(at, _)| *at) {
+                at if at <= ts => settled.since = settled.since.max(at),
+                _ => {
+                    settled.through = settled.through.min(written - 1);
+                    version = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;
+                }
             }
             let row = match &version {
                 Some((_, value)) => mvcc::read_version(value)?.row.map(|row| value.slice_ref(row)),
@@ -122,7 +136,6 @@ impl Segment {
             };
             rows.push((key, row));
         }
-        let lasts = newest <= ts && changed <= snapshot.version();
-        Ok(Delta { rows, lasts: lasts.then_some((newest, changed)) })
+        Ok(Delta { rows, settled })
     }
 }

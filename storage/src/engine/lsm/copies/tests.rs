@@ -66,19 +66,28 @@ fn build(engine: &LsmEngine, span: &Span, most: usize, meanwhile: impl FnOnce())
     !rows.is_empty() && Copies(engine).publish(draft, &span.hi, 0, &columns).unwrap()
 }
 
-fn shown(engine: &LsmEngine, segment: &Segment, ts: u64) -> Rows {
+/// The rows of a segment's file, before any delta.
+fn filed(segment: &Segment) -> (Rows, Settled) {
     let column = |number| {
         let batches = segment.column(ColumnId { number, version: 0 }).unwrap();
         batches[0].as_binary_view().iter().map(|value| value.unwrap().to_vec()).collect::<Vec<_>>()
     };
-    let mut rows: Rows = column(0).into_iter().zip(column(1)).collect();
-    for (key, row) in Copies(engine).delta(segment, Ts(ts)).unwrap().rows {
+    (column(0).into_iter().zip(column(1)).collect(), Settled::default())
+}
+
+fn caught_up(engine: &LsmEngine, segment: &Segment, ts: u64, known: (Rows, Settled)) -> (Rows, Settled) {
+    let (mut rows, delta) = (known.0, Copies(engine).delta(segment, Ts(ts), known.1).unwrap());
+    for (key, row) in delta.rows {
         match row {
             Some(row) => rows.insert(key.to_vec(), row.to_vec()),
             None => rows.remove(&key[..]),
         };
     }
-    rows
+    (rows, delta.settled)
+}
+
+fn shown(engine: &LsmEngine, segment: &Segment, ts: u64) -> Rows {
+    caught_up(engine, segment, ts, filed(segment)).0
 }
 
 fn segments(engine: &LsmEngine) -> Vec<Arc<Segment>> {
@@ -93,6 +102,7 @@ fn files(dir: &Path) -> usize {
 fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on() {
     let (dir, mut random) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(21));
     let (mut engine, mut history, mut compared) = (open(dir.path()), vec![Rows::new()], 0);
+    let (mut kept, mut continued) = (BTreeMap::<u64, (Rows, Settled)>::new(), 0);
     for ts in 1..=600_u64 {
         let mut rows = history[history.len() - 1].clone();
         let first = random.random_range(0..500);
@@ -112,6 +122,7 @@ fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on(
                 put(&engine, numbers, ts, row);
                 drop(engine);
                 engine = open(dir.path());
+                kept.clear();
             }
             _ => put(&engine, numbers, ts, row),
         }
@@ -120,14 +131,19 @@ fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on(
             let mut wanted = history[at as usize].clone();
             wanted.retain(|key, _| segment.span.contains(key));
             assert_eq!(shown(&engine, segment, at), wanted, "at {at} of {ts}");
+            let known = kept.remove(&segment.id).filter(|(_, settled)| settled.since <= Ts(at));
+            continued += usize::from(known.as_ref().is_some_and(|(_, settled)| settled.through > 0));
+            let next = caught_up(&engine, segment, at, known.unwrap_or_else(|| filed(segment)));
+            assert_eq!(next.0, wanted, "at {at} of {ts}, from an earlier delta on");
+            kept.insert(segment.id, next);
             compared += usize::from(segment.marks() > 0);
         }
     }
-    assert!(compared > 200, "{compared}");
+    assert!(compared > 200 && continued > 50, "{compared}, {continued}");
 }
 
 #[test]
-fn a_delta_lasts_until_the_next_write_and_not_for_older_readers() {
+fn a_delta_has_what_was_written_since_the_last_and_what_its_reader_could_not_see() {
     let dir = tempfile::tempdir().unwrap();
     let engine = open(dir.path());
     put(&engine, 0..100, 1, Some(b"old"));
@@ -135,11 +151,12 @@ fn a_delta_lasts_until_the_next_write_and_not_for_older_readers() {
     let segment = segments(&engine).remove(0);
     assert_eq!(segment.changed(), None);
     put(&engine, [5], 4, Some(b"new"));
-    let (lasts, first) =
-        (|ts| Copies(&engine).delta(&segment, Ts(ts)).unwrap().lasts, segment.changed().unwrap());
-    assert_eq!((lasts(3), lasts(9)), (None, Some((Ts(4), first))));
+    let delta = |ts, known| Copies(&engine).delta(&segment, Ts(ts), known).unwrap();
+    let (early, late) = (delta(3, Settled::default()).settled, delta(9, Settled::default()).settled);
+    assert_eq!(late, Settled { since: Ts(4), through: segment.changed().unwrap() });
+    assert_eq!((delta(9, early).rows.len(), delta(9, late).rows.len()), (1, 0));
     put(&engine, [5], 6, None);
-    assert_ne!(segment.changed(), Some(first));
+    assert_eq!(delta(9, late).rows, [(key(5).into(), None)]);
     let mut purge = WriteBatch::new();
     purge.purge(&version(5, 6, None).0);
     apply(&engine, &purge, 7);

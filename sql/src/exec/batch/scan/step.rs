@@ -1,0 +1,190 @@
+//! One condition of a scan over one batch.
+//!
+//! It sees only the rows that those before it have let through, unless it cannot fail and costs less than gathering them.
+//! So the operands of an AND are steps of their own: DataFusion's AND would gather every column for the second one.
+
+use super::sieve::{Fetch, batch, gathered, gatherer};
+use super::zone;
+use crate::resources::error::from_df;
+use crate::{Result, SqlError};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder, NullArray};
+use datafusion::arrow::buffer::BooleanBuffer;
+use datafusion::arrow::compute::FilterPredicate;
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::logical_expr::Operator;
+use datafusion::physical_expr::expressions::{
+    BinaryExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, Literal, NotExpr,
+};
+use datafusion::physical_expr::utils::collect_columns;
+use datafusion::physical_expr::{PhysicalExpr, split_conjunction};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use storage::segment::Chunk;
+
+type Expr = Arc<dyn PhysicalExpr>;
+
+/// With fewer rows left than this part, every condition gets them gathered.
+const FEW_PART: usize = 16;
+/// So many values are compared faster than looked up.
+const SHORT_LIST: usize = 4;
+/// A part of a dynamic filter that removes less than this part of a batch is not asked for so many batches.
+const WORTH_PART: usize = 4;
+const REST: u8 = 15;
+
+pub(super) struct Step {
+    condition: Expr,
+    /// By the condition's numbers of columns: the decoded column, where it reads one.
+    inputs: Vec<Option<usize>>,
+    schema: SchemaRef,
+    /// Of a dynamic filter, by operand of its AND: the batches for which that is not asked.
+    rests: Mutex<Vec<u8>>,
+}
+
+impl Step {
+    /// The condition's columns are those of `schema`, and lie at `decoded` among the scan's.
+    pub(super) fn all_of(condition: &Expr, schema: &Schema, decoded: &[usize]) -> Vec<Step> {
+        let step =
+            |part: &Expr| Step::new(as_comparisons(part).unwrap_or_else(|| part.clone()), schema, decoded);
+        split_conjunction(condition).into_iter().map(step).collect()
+    }
+
+    fn new(condition: Expr, schema: &Schema, decoded: &[usize]) -> Step {
+        let read: Vec<usize> = collect_columns(&condition).iter().map(Column::index).collect();
+        let width = read.iter().max().map_or(0, |last| last + 1);
+        let field = |at: usize| match read.contains(&at) {
+            true => schema.field(at).clone(),
+            false => Field::new(schema.field(at).name(), DataType::Null, true),
+        };
+        Step {
+            inputs: (0..width).map(|at| read.contains(&at).then(|| decoded[at])).collect(),
+            schema: Arc::new(Schema::new((0..width).map(field).collect::<Vec<_>>())),
+            rests: Mutex::default(),
+            condition,
+        }
+    }
+
+    /// Whether no row of a segment can pass. `chunk` describes the decoded column of that number.
+    pub(super) fn excludes<'c>(&self, rows: usize, chunk: &dyn Fn(usize) -> Option<&'c Chunk>) -> bool {
+        !zone::may_pass(&self.condition, rows, &|at| chunk((*self.inputs.get(at)?)?))
+    }
+
+    /// Takes rows out of `chosen` for which the condition is not true: all of them, unless it is a dynamic filter.
+    pub(super) fn narrow(&self, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
+        let Some(now) = zone::current(&self.condition) else {
+            return self.ask(&self.condition, chosen, fetch);
+        };
+        if zone::truth(&now) == Some(true) {
+            return Ok(());
+        }
+        let (parts, mut rests) = (split_conjunction(&now), self.rests.lock());
+        rests.resize(parts.len(), 0);
+        for (part, rest) in parts.into_iter().zip(rests.iter_mut()) {
+            let before = chosen.count;
+            if *rest > 0 {
+                *rest -= 1;
+                continue;
+            }
+            self.ask(part, chosen, fetch)?;
+            if before - chosen.count < before / WORTH_PART {
+                *rest = REST;
+            }
+        }
+        Ok(())
+    }
+
+    fn ask(&self, condition: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
+        let (all, left) = (chosen.rows.len(), chosen.count);
+        if left == 0 {
+            return Ok(());
+        }
+        *chosen = Chosen::new(if left == all || left >= all / FEW_PART && is_harmless(condition) {
+            &self.truths(condition, all, None, fetch)? & &chosen.rows
+        } else {
+            let gather = gatherer(&chosen.rows, self.inputs.iter().flatten().count());
+            scattered(&self.truths(condition, left, Some(&gather), fetch)?, &chosen.rows)
+        });
+        Ok(())
+    }
+
+    fn truths(
+        &self,
+        condition: &Expr,
+        rows: usize,
+        gather: Option<&FilterPredicate>,
+        fetch: Fetch<'_>,
+    ) -> Result<BooleanBuffer> {
+        let unread: ArrayRef = Arc::new(NullArray::new(rows));
+        let columns = self.inputs.iter().map(|input| match input {
+            Some(at) => gathered(fetch(*at)?, gather),
+            None => Ok(unread.clone()),
+        });
+        let batch = batch(&self.schema, columns.collect::<Result<_>>()?, rows)?;
+        let answers =
+            condition.evaluate(&batch).and_then(|answers| answers.into_array(rows)).map_err(from_df)?;
+        let answers = answers.as_boolean_opt();
+        let answers = answers.ok_or_else(|| SqlError::internal("condition of a scan that is no boolean"))?;
+        Ok(answers.nulls().map_or_else(|| answers.values().clone(), |known| answers.values() & known.inner()))
+    }
+}
+
+/// The rows of a batch that are still in.
+pub(super) struct Chosen {
+    pub(super) rows: BooleanBuffer,
+    pub(super) count: usize,
+}
+
+impl Chosen {
+    pub(super) fn new(rows: BooleanBuffer) -> Chosen {
+        Chosen { count: rows.count_set_bits(), rows }
+    }
+}
+
+/// A column in a short list of constants, as equalities.
+fn as_comparisons(condition: &Expr) -> Option<Expr> {
+    let list = condition.downcast_ref::<InListExpr>().filter(|list| {
+        let is_plain = list.expr().is::<Column>() && list.list().iter().all(|item| item.is::<Literal>());
+        is_plain && !list.negated() && list.list().len() <= SHORT_LIST
+    })?;
+    let binary = |left: Expr, op, right: Expr| Arc::new(BinaryExpr::new(left, op, right)) as Expr;
+    let equalities = list.list().iter().map(|item| binary(list.expr().clone(), Operator::Eq, item.clone()));
+    equalities.reduce(|left, right| binary(left, Operator::Or, right))
+}
+
+/// Puts one bit for each chosen row into that row's place.
+fn scattered(truths: &BooleanBuffer, chosen: &BooleanBuffer) -> BooleanBuffer {
+    let mut all = BooleanBufferBuilder::new(chosen.len());
+    // Long runs of chosen rows: a few rows of a segment are deleted.
+    if chosen.len() - truths.len() < chosen.len() / FEW_PART {
+        let mut taken = 0;
+        for (from, to) in chosen.set_slices() {
+            all.append_n(from - all.len(), false);
+            all.append_buffer(&truths.slice(taken, to - from));
+            taken += to - from;
+        }
+        all.append_n(chosen.len() - all.len(), false);
+    } else {
+        all.append_n(chosen.len(), false);
+        let bytes = all.as_slice_mut();
+        chosen
+            .set_indices()
+            .zip(truths)
+            .for_each(|(row, is_true)| bytes[row / 8] |= u8::from(is_true) << (row % 8));
+    }
+    all.finish()
+}
+
+/// Comparisons of columns and constants, and what is made of them.
+fn is_harmless(expr: &Expr) -> bool {
+    use Operator::{And, Eq, Gt, GtEq, Lt, LtEq, NotEq, Or};
+    let own = match expr.downcast_ref::<BinaryExpr>() {
+        Some(binary) => matches!(binary.op(), And | Or | Eq | NotEq | Lt | LtEq | Gt | GtEq),
+        None => {
+            expr.is::<Column>()
+                || expr.is::<Literal>()
+                || expr.is::<NotExpr>()
+                || expr.is::<IsNullExpr>()
+                || expr.is::<IsNotNullExpr>()
+        }
+    };
+    own && expr.children().into_iter().all(is_harmless)
+}
