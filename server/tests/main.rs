@@ -13,6 +13,7 @@ mod identity;
 mod inverted;
 mod notify;
 mod older;
+mod parallel;
 mod past;
 mod plans;
 mod priority;

@@ -10,7 +10,7 @@
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
 //!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
-//!    `up_to_error`: the rows that go out before an error.
+//!    `up_to_error`: the rows that go out before an error. `once`: nested loops that lack memory.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
@@ -36,6 +36,7 @@ mod leaf;
 mod limit;
 mod lock_rows;
 mod lower;
+mod once;
 mod physical;
 mod recursive;
 mod requests;

@@ -324,7 +324,7 @@ fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>>
         || plan.is::<SortPreservingMergeExec>()
         || matches!(
             plan.name(),
-            "CooperativeExec" | "CoalesceBatchesExec" | "InOrderExec" | "OutputRequirementExec"
+            "CooperativeExec" | "CoalesceBatchesExec" | "InOrderExec" | "OnceExec" | "OutputRequirementExec"
         );
     passed.then(|| plan.children().first().copied()).flatten()
 }

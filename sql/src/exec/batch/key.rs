@@ -18,6 +18,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use number::{float_key, numeric_keys};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -28,6 +29,11 @@ pub(super) fn key_expr(expr: Expr, ty: Oid, env: &Arc<QueryEnv>) -> Result<Expr>
         KeyClass::Native => expr,
         KeyClass::Encoded => ScalarUDF::new_from_impl(KeyFunction::new(ty)).call(vec![expr]),
     })
+}
+
+/// Whether it is the key of its only child.
+pub(super) fn is_key(expr: &Arc<dyn PhysicalExpr>) -> bool {
+    expr.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.fun().inner().is::<KeyFunction>())
 }
 
 /// The key of a column, as a function of DataFusion.

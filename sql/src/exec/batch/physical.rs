@@ -3,6 +3,7 @@
 use super::apply::ApplyNode;
 use super::env::QueryEnv;
 use super::in_order::in_written_order;
+use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
 use super::scan::{lead_scans, most_rows};
 use super::sort::without_large_heaps;
@@ -77,7 +78,7 @@ impl QueryPlanner for Planner {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Extensions {
             inner: self.inner.clone(),
         })]);
-        planner.create_physical_plan(logical, state).await
+        without_second_tries(planner.create_physical_plan(logical, state).await?)
     }
 }
 

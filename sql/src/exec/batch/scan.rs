@@ -20,14 +20,17 @@ mod zone;
 
 use super::decode::shows_writers;
 use super::env::QueryEnv;
+use super::key::is_key;
 use super::leaf::{PlanColumn, ShownScan, adapt_df, schema_of};
 use crate::plan::{Access, TableRead, TableSize};
 use crate::resources::error::to_df;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, Statistics};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::expressions::{CastExpr, Column};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::filter_pushdown::{
@@ -138,6 +141,13 @@ impl ScanExec {
     }
 }
 
+/// Whether a value may be computed once more, and for rows that an operator above would have taken out: it cannot fail, and
+/// is the same each time.
+fn is_of_column(value: &Arc<dyn PhysicalExpr>) -> bool {
+    let is_wider = value.downcast_ref::<CastExpr>().is_some_and(|cast| *cast.cast_type() == DataType::Int64);
+    value.is::<Column>() || (is_wider || is_key(value)) && value.children().into_iter().all(is_of_column)
+}
+
 /// The rows of the largest table that a plan scans.
 pub(super) fn most_rows(plan: &Arc<dyn ExecutionPlan>) -> f64 {
     let own = plan.downcast_ref::<ScanExec>().map_or(0.0, |scan| scan.plan.rows());
@@ -233,6 +243,8 @@ impl ExecutionPlan for ScanExec {
             return Ok(FilterPushdownPropagation::with_parent_pushdown_result(vec![]));
         }
         let taken = vec![PushedDown::Yes; filters.len()];
+        // Whoever has made a dynamic filter does without it.
+        let filters = filters.into_iter().filter(|filter| filter.children().into_iter().all(is_of_column));
         let dynamic_filters = self.plan.dynamic_filters.iter().cloned().chain(filters).collect();
         let node: Arc<dyn ExecutionPlan> = Arc::new(self.fresh(dynamic_filters));
         Ok(FilterPushdownPropagation::with_parent_pushdown_result(taken).with_updated_node(node))

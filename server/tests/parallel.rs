@@ -1,0 +1,38 @@
+//! Queries over tables that are large enough for several threads, where DataFusion takes short cuts of its own.
+
+use crate::support::{self, ask, one};
+use server::config::Options;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn short_cuts_of_large_queries_change_no_answer() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { memory: Some("256MiB".to_owned()), ..support::options(dir.path()) };
+    let server = support::start(options).await;
+    let client = support::connect(&server).await;
+    for statement in [
+        "create table big as select i as id, i % 20 as x, case when i > 190000 then i end as late
+         from generate_series(1, 200000) i",
+        "create table zero as select 0 as x",
+        "create table wide with (columnar = off) as
+         select i as id, repeat(md5(i::text), 64) as pad from generate_series(1, 50000) i",
+        "analyze",
+    ] {
+        ask(&client, statement).await.unwrap();
+    }
+
+    assert_eq!(one(&client, "select min(id), max(late) from big").await, "1|200000");
+
+    // Of 1,000 rows each quarter has 250 with a deviation of 14.
+    let quarters = "select count(*) filter (where n between 150 and 350) from (select count(*) as n
+        from (select id from big order by random() limit 1000) s group by (id - 1) / 50000) q";
+    assert_eq!(one(&client, quarters).await, "4");
+
+    let guarded = "select id from big where not exists (select from zero where zero.x = big.x)
+        order by 100 / x, id desc limit 2";
+    assert_eq!(ask(&client, guarded).await.unwrap(), ["199999", "199998"]);
+
+    let unfit = "select max(length(a.pad || b.pad)) from wide a left join wide b on a.id < b.id";
+    assert!(ask(&client, unfit).await.unwrap_err().starts_with("53200"));
+    drop(client);
+    server.shutdown().await.unwrap();
+}
