@@ -163,7 +163,7 @@ test: ## everything CI runs
 	@echo "make test: passed"
 
 test-unit:
-	$(call RUN_CARGO,test)
+	RUST_MIN_STACK=33554432 RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh $(call RUN_CARGO,test)
 
 test-sql:
 	$(WITH) -- $(REL)/sqllogic sqllogic/suites
