@@ -216,6 +216,9 @@ impl Lowerer {
             if row.left == row.right {
                 return Ok(Some(binary_expr(l, op, r)));
             }
+            if let Some(constant) = as_integer_of(right, row.left) {
+                return Ok(Some(binary_expr(l, op, DfExpr::Literal(scalar(&constant, row.left)?, None))));
+            }
             return Ok(Some(binary_expr(cast(l, DataType::Int64), op, cast(r, DataType::Int64))));
         }
         if row.left == Oid::DATE
@@ -373,4 +376,16 @@ fn text_like(declared: Oid, given: Oid) -> bool {
 
 fn maybe_row(ty: Oid) -> bool {
     ty == Oid::RECORD || ty >= Oid::FIRST_USER
+}
+
+/// A constant integer in the type of what it is compared with, if it fits: then no column has to be widened.
+fn as_integer_of(constant: &Expr, ty: Oid) -> Option<Datum> {
+    let ExprKind::Const(value) = &constant.kind else { return None };
+    let value = order::integer(value)?;
+    match ty {
+        Oid::INT2 => value.try_into().ok().map(Datum::Int2),
+        Oid::INT4 => value.try_into().ok().map(Datum::Int4),
+        Oid::INT8 => Some(Datum::Int8(value)),
+        _ => None,
+    }
 }

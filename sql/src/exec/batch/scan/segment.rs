@@ -127,6 +127,9 @@ impl<'r> SegmentRead<'r> {
     }
 
     fn decoded(&self, block: &KvBlock, rows: Range<usize>) -> Result<Vec<ArrayRef>> {
+        if self.part.positions.is_empty() {
+            return Ok(vec![]);
+        }
         let codec = &self.part.read.codec;
         let mut decoder = RowDecoder::new(codec, &self.part.positions, rows.len());
         decoder.push(codec, block, rows)?;
