@@ -39,19 +39,21 @@ pub(super) enum Object {
     Constraint(Oid, Oid),
     Trigger(Oid, Oid),
     Policy(Oid, Oid),
+    Statistics(Oid, Oid),
     Cast(Oid),
 }
 
 impl Object {
     /// Itself, or what it is a part of.
     pub(super) fn home(self) -> Oid {
-        use Object::{Cast, Column, Constraint, Default, Policy, Trigger, Whole};
+        use Object::{Cast, Column, Constraint, Default, Policy, Statistics, Trigger, Whole};
         let (Whole(oid)
         | Cast(oid)
         | Column(oid, _)
         | Default(oid, _)
         | Constraint(oid, _)
         | Trigger(oid, _)
+        | Statistics(oid, _)
         | Policy(oid, _)) = self;
         oid
     }
@@ -156,6 +158,7 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
         | Object::Constraint(_, oid)
         | Object::Trigger(_, oid)
         | Object::Policy(_, oid)
+        | Object::Statistics(_, oid)
         | Object::Cast(oid) => (oid, 0),
         Object::Column(table, number) | Object::Default(table, number) => (table, number),
     };
@@ -182,6 +185,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 let defaults = defaults.map(|c| Object::Default(oid, c.number));
                 let policies = table.row_security.policies.iter().map(|p| Object::Policy(oid, p.oid));
                 indexes.chain(keys).chain(defaults).chain(policies).for_each(|part| add(part, Bond::Part));
+                table.statistics.iter().for_each(|it| add(Object::Statistics(oid, it.oid), Bond::Part));
                 let bond = if table.partitioned.is_some() { Bond::Part } else { Bond::Use };
                 catalog.children(oid).for_each(|child| add(Object::Whole(child.oid), bond));
             }
@@ -242,6 +246,10 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                         add(Object::Whole(object.oid()), Bond::Use);
                     }
                 }
+                for table in tables(catalog) {
+                    let inside = table.statistics.iter().filter(|it| it.schema == oid);
+                    inside.for_each(|it| add(Object::Statistics(table.oid, it.oid), Bond::Use));
+                }
             }
             Some(Descriptor::Extension(extension)) => {
                 let types = extension::named(&extension.name).into_iter().flat_map(Known::types);
@@ -267,7 +275,11 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
             _ => {}
         },
         Object::Column(table, number) => of_column(catalog, table, number, named, &mut add),
-        Object::Default(..) | Object::Constraint(..) | Object::Trigger(..) | Object::Policy(..) => {}
+        Object::Default(..)
+        | Object::Constraint(..)
+        | Object::Trigger(..)
+        | Object::Policy(..)
+        | Object::Statistics(..) => {}
         Object::Cast(cast) => of_cast(catalog, cast, &mut add),
     }
     if let Object::Whole(oid) = object {
@@ -455,6 +467,12 @@ fn of_column(
         let mut texts = policy.using.iter().chain(&policy.check);
         if texts.any(|text| StoredText::new(text).reads(catalog, descriptor, number)) {
             add(Object::Policy(table, policy.oid), Bond::Use);
+        }
+    }
+    for statistics in &descriptor.statistics {
+        let reads = |text: &String| StoredText::new(text).reads(catalog, descriptor, number);
+        if statistics.columns.contains(&number) || statistics.expressions.iter().any(reads) {
+            add(Object::Statistics(table, statistics.oid), Bond::Part);
         }
     }
     if !named.contains(&table) {

@@ -283,6 +283,7 @@ fn holder(catalog: &CatalogSnapshot, object: &Object) -> Option<Oid> {
         | Object::Default(table, _)
         | Object::Constraint(table, _)
         | Object::Trigger(table, _)
+        | Object::Statistics(table, _)
         | Object::Policy(table, _) => Some(table),
         Object::Cast(_) => None,
     }
@@ -330,6 +331,9 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
         Object::Cast(oid) => super::cast::remove(oid, cx).await,
         Object::Trigger(table, oid) => {
             change_table(table, cx, |table| table.triggers.retain(|trigger| trigger.oid != oid)).await
+        }
+        Object::Statistics(table, oid) => {
+            change_table(table, cx, |table| table.statistics.retain(|statistics| statistics.oid != oid)).await
         }
         Object::Policy(table, oid) => {
             change_table(table, cx, |table| table.row_security.policies.retain(|policy| policy.oid != oid))
@@ -410,7 +414,6 @@ async fn drop_column(table: Oid, number: i16, cx: &mut ExecContext<'_>) -> Resul
         // Old rows are still read past it, when its domain may be gone.
         slot.ty = base;
         slot.drop_in_place();
-        table.statistics.retain(|statistics| !statistics.columns.contains(&number));
         super::table::set_layout(table);
     })
     .await

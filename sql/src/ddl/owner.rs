@@ -2,7 +2,9 @@
 
 use super::{change, dependency, drop, large_object, role};
 use crate::bind::Names;
-use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor, Policy, RoleDescriptor};
+use crate::catalog::{
+    AclItem, CatalogSnapshot, DefaultAcl, Descriptor, ExtendedStatistics, Policy, RoleDescriptor,
+};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::parse::access::RoleName;
@@ -26,15 +28,28 @@ pub(super) async fn hand_over(
 
 /// Gives an object to another role, after the checks of ALTER … OWNER TO.
 pub(super) fn give(object: &mut Descriptor, new: Oid, cx: &ExecContext<'_>) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    if !cx.info.superuser {
-        role::require_member(new, cx)?;
-        if let Some(schema) = object.schema() {
-            require_schema(catalog, new, schema, Privileges::CREATE)?;
-        }
-    }
+    require_heir(new, object.schema(), cx)?;
     replace_owner(object, new);
     Ok(())
+}
+
+/// 42501 unless a role may be given an object of that schema.
+pub(super) fn require_heir(new: Oid, schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<()> {
+    if cx.info.superuser {
+        return Ok(());
+    }
+    role::require_member(new, cx)?;
+    schema
+        .map_or(Ok(()), |schema| require_schema(cx.txn.catalog().snapshot(), new, schema, Privileges::CREATE))
+}
+
+/// The statistics objects of a table that the roles own: they need not own the table.
+fn statistics_of<'o>(
+    object: &'o Descriptor,
+    roles: &'o [Oid],
+) -> impl Iterator<Item = &'o ExtendedStatistics> {
+    let all = if let Descriptor::Table(table) = object { &table.statistics[..] } else { &[] };
+    all.iter().filter(|it| roles.contains(&it.owner))
 }
 
 fn replace_owner(object: &mut Descriptor, new: Oid) {
@@ -113,11 +128,18 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
     let new = role::resolve(to, cx)?;
     require_rights(new, cx, "reassign")?;
     for object in all(cx.txn.catalog().snapshot()) {
-        if is_owned_by(&object, &owners) {
-            let mut object = Descriptor::clone(&object);
-            replace_owner(&mut object, new);
-            change::replace(cx, object).await?;
+        let is_owned = is_owned_by(&object, &owners);
+        if !is_owned && statistics_of(&object, &owners).next().is_none() {
+            continue;
         }
+        let mut object = Descriptor::clone(&object);
+        if is_owned {
+            replace_owner(&mut object, new);
+        }
+        if let Descriptor::Table(table) = &mut object {
+            table.statistics.iter_mut().filter(|it| owners.contains(&it.owner)).for_each(|it| it.owner = new);
+        }
+        change::replace(cx, object).await?;
     }
     large_object::reassign(&owners, new, cx).await
 }
@@ -155,6 +177,7 @@ fn forget(object: &mut Descriptor, roles: &[Oid]) -> bool {
         Descriptor::Table(t) => {
             t.columns.iter_mut().for_each(|c| clean(&mut c.acl));
             found |= forget_policies(&mut t.row_security.policies, roles);
+            found |= t.statistics.extract_if(.., |it| roles.contains(&it.owner)).count() > 0;
         }
         Descriptor::View(v) => v.columns.iter_mut().for_each(|c| clean(&mut c.acl)),
         Descriptor::Schema(s) => found |= forget_defaults(&mut s.default_acls, roles, |_| vec![]),
@@ -255,6 +278,10 @@ fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &Ses
         lines.push(format!("owner of {shown}"));
     } else if found.acl.is_some_and(is_named) {
         lines.push(format!("privileges for {shown}"));
+    }
+    for statistics in statistics_of(object, &[role]) {
+        let part = dependency::Object::Statistics(object.oid(), statistics.oid);
+        lines.push(format!("owner of {}", dependency::describe(&names, part)));
     }
     if let Descriptor::Table(t) = object {
         let policies = t.row_security.policies.iter().filter(|policy| policy.roles.contains(&role));

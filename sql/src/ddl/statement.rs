@@ -161,6 +161,9 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::CreateStatistics(create) => {
             statistics::create(create, cx).await.map(|()| "CREATE STATISTICS")?
         }
+        Definition::AlterStatistics { name, if_exists, change } => {
+            statistics::alter(name, *if_exists, change, cx).await.map(|()| "ALTER STATISTICS")?
+        }
         Definition::DropStatistics { names, if_exists } => {
             statistics::drop(names, *if_exists, cx).await.map(|()| "DROP STATISTICS")?
         }

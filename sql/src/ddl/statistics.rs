@@ -1,11 +1,12 @@
-//! CREATE and DROP STATISTICS: kept with their table, for `analyze::group`.
+//! CREATE, ALTER and DROP STATISTICS: kept with their table, for `analyze::group`.
 
-use super::names::{display, fold, missing, parts, path, schema_named, table, target};
-use super::{change, index};
+use super::names::{display, fold, missing, new_schema, parts, path, schema_named, table, target};
+use super::stored::granted_text;
+use super::{change, index, owner, role};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::CreateStatistics;
+use crate::parse::definition::{CreateStatistics, StatisticsChange};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
@@ -23,7 +24,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
         match column {
             Expr::Identifier(name) => columns.push(index::column_number(&table, &fold(name))?),
             expr => {
-                let text = expr.to_string();
+                let text = granted_text(cx, expr.to_string(), Some(&table))?;
                 bind_stored_expr(cx.txn.catalog().snapshot(), &text, Some(&table), None)?;
                 expressions.push(text);
             }
@@ -93,8 +94,8 @@ pub(super) fn named(cx: &ExecContext<'_>, schema: Oid, name: &str) -> Option<(Oi
     })
 }
 
-/// The table of a statistics object that the role owns, and its own OID; 42704 if there is none.
-fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, Oid)> {
+/// The table of a statistics object that the role owns, and its place there; 42704 if there is none.
+fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, usize)> {
     let mut all = parts(name)?;
     let last = all.pop().unwrap_or_default();
     let schemas = match all.pop() {
@@ -106,22 +107,69 @@ fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, Oid
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
     };
     let table = index::current(cx, table)?;
-    change::require_owner(cx, "statistics object", &last, table.owner)?;
-    Ok((table, oid))
+    let at = table.statistics.iter().position(|it| it.oid == oid);
+    let at = at.ok_or_else(|| SqlError::internal("statistics that their table does not have"))?;
+    change::require_owner(cx, "statistics object", &last, table.statistics[at].owner)?;
+    Ok((table, at))
+}
+
+pub(super) async fn alter(
+    name: &ObjectName,
+    if_exists: bool,
+    wanted: &StatisticsChange,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let (mut table, at) = match find(name, cx) {
+        Ok(found) => found,
+        Err(error) => return missing(error, if_exists, cx),
+    };
+    let own = &mut table.statistics[at];
+    match wanted {
+        StatisticsChange::Owner(new) => {
+            own.owner = role::resolve(new, cx)?;
+            owner::require_heir(own.owner, Some(own.schema), cx)?;
+        }
+        StatisticsChange::Name(new) => {
+            own.name = fold(new);
+            refuse_taken(own, cx)?;
+        }
+        StatisticsChange::Schema(new) => {
+            if std::mem::replace(&mut own.schema, new_schema(new, cx)?) != own.schema {
+                refuse_taken(own, cx)?;
+            }
+        }
+        StatisticsChange::Target(-1) => {}
+        StatisticsChange::Target(_) => {
+            return Err(SqlError::not_built("ALTER STATISTICS ... SET STATISTICS"));
+        }
+    }
+    change::replace(cx, Descriptor::Table(table)).await
+}
+
+fn refuse_taken(
+    ExtendedStatistics { name, schema, .. }: &ExtendedStatistics,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    if named(cx, *schema, name).is_none() {
+        return Ok(());
+    }
+    let schema = cx.txn.catalog().snapshot().get(*schema).map_or("", |schema| schema.name());
+    let message = format!("statistics object \"{name}\" already exists in schema \"{schema}\"");
+    Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message))
 }
 
 pub(super) async fn comment(name: &ObjectName, text: Option<String>, cx: &mut ExecContext<'_>) -> Result<()> {
-    let (mut table, oid) = find(name, cx)?;
-    table.statistics.iter_mut().filter(|it| it.oid == oid).for_each(|it| it.comment.clone_from(&text));
+    let (mut table, at) = find(name, cx)?;
+    table.statistics[at].comment = text;
     change::replace(cx, Descriptor::Table(table)).await
 }
 
 pub(super) async fn drop(names: &[ObjectName], if_exists: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     for name in names {
         match find(name, cx) {
-            Ok((mut table, oid)) => {
+            Ok((mut table, at)) => {
                 change::exclude_users(cx, &table).await?;
-                table.statistics.retain(|statistics| statistics.oid != oid);
+                table.statistics.remove(at);
                 change::replace(cx, Descriptor::Table(table)).await?;
             }
             Err(error) => missing(error, if_exists, cx)?,

@@ -7,7 +7,7 @@
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`; `options`: what else functions are.
 //! - `parameters`: aggregates, collations, range types. `cast`.
-//! - `policy`: policies and statistics of tables. `saga`: sagas.
+//! - `policy`: policies of tables, `statistics`: theirs of several columns. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all readers share.
 
@@ -21,6 +21,7 @@ mod partition;
 mod policy;
 pub(super) mod saga;
 mod schema;
+mod statistics;
 mod table;
 mod trigger;
 
@@ -42,8 +43,9 @@ pub(super) use function::{routine_kind, routine_name};
 pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
 pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
-pub use policy::{CreatePolicy, CreateStatistics, PolicyTerms};
+pub use policy::{CreatePolicy, PolicyTerms};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
+pub use statistics::{CreateStatistics, StatisticsChange};
 pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
 pub use trigger::CreateTrigger;
 
@@ -158,6 +160,11 @@ pub enum Definition {
         if_exists: bool,
     },
     CreateStatistics(CreateStatistics),
+    AlterStatistics {
+        name: ObjectName,
+        if_exists: bool,
+        change: StatisticsChange,
+    },
     DropStatistics {
         names: Vec<ObjectName>,
         if_exists: bool,
@@ -547,6 +554,9 @@ fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
 
 fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["drop"])?;
+    if c.take(&["statistics"]) {
+        return statistics::drop(c).map(Some);
+    }
     if let Some(dropped) = policy::drop(c)? {
         return Ok(Some(dropped));
     }

@@ -60,6 +60,16 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             let name = policy.map_or_else(String::new, |policy| quote_identifier(&policy.name));
             format!("policy {name} on table {}", relation(table))
         }
+        Object::Statistics(table, oid) => {
+            let all = names.catalog.table(table).into_iter().flat_map(|table| &table.statistics);
+            let shown = all.filter(|it| it.oid == oid).map(|it| match names.path().contains(&it.schema) {
+                true => quote_identifier(&it.name),
+                false => {
+                    [names.schema(it.schema).unwrap_or_default(), &it.name].map(quote_identifier).join(".")
+                }
+            });
+            format!("statistics object {}", shown.collect::<String>())
+        }
         Object::Column(table, number) => column(table, number),
         Object::Default(table, number) => format!("default value for {}", column(table, number)),
         Object::Constraint(ty, oid) if names.catalog.domain(ty).is_some() => {

@@ -151,6 +151,11 @@ pub(super) fn of_texts(
                 }
                 let checks = table.checks.iter().filter(|check| test(&check.expr, Some(table)));
                 checks.for_each(|check| add(Object::Constraint(table.oid, check.oid), Bond::Use));
+                let counted = table
+                    .statistics
+                    .iter()
+                    .filter(|it| it.expressions.iter().any(|text| test(text, Some(table))));
+                counted.for_each(|it| add(Object::Statistics(table.oid, it.oid), Bond::Use));
             }
             Descriptor::View(view) => {
                 let users = view.columns.iter().filter(|column| calls(&column.default));

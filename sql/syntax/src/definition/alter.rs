@@ -15,6 +15,9 @@ use sqlparser::tokenizer::Token;
 /// ALTER of what this family reads; `None`: of something else.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["alter"])?;
+    if c.take(&["statistics"]) {
+        return super::statistics::alter(c).map(Some);
+    }
     if let Some(altered) = policy::alter(c)? {
         return Ok(Some(altered));
     }

@@ -71,6 +71,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         Some(extension(c)?)
     } else if c.take(&["saga"]) {
         Some(saga::create(c, or_replace)?)
+    } else if c.take(&["statistics"]) {
+        Some(super::statistics::create(c)?)
     } else if let Some(definition) = policy::create(c)? {
         Some(definition)
     } else if let Some(definition) = cast::create(c)? {

@@ -1,4 +1,4 @@
-//! CREATE, ALTER and DROP POLICY; CREATE and DROP STATISTICS.
+//! CREATE, ALTER and DROP POLICY.
 
 use super::{Definition, create};
 use crate::access::{RoleName, role_name};
@@ -6,7 +6,6 @@ use crate::cursor::Cursor;
 use crate::words::PolicyCommand;
 use sql_types::Result;
 use sqlparser::ast::{Expr, Ident, ObjectName};
-use sqlparser::tokenizer::Token;
 
 #[derive(Clone, Debug)]
 pub struct CreatePolicy {
@@ -26,22 +25,10 @@ pub struct PolicyTerms {
     pub check: Option<Expr>,
 }
 
-#[derive(Clone, Debug)]
-pub struct CreateStatistics {
-    pub name: ObjectName,
-    pub if_not_exists: bool,
-    pub kinds: Vec<Ident>,
-    pub columns: Vec<Expr>,
-    pub table: ObjectName,
-}
-
 /// What follows CREATE; `None`: another object is created.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if c.take(&["policy"]) {
         return policy(c).map(|create| Some(Definition::CreatePolicy(create)));
-    }
-    if c.take(&["statistics"]) {
-        return statistics(c).map(|create| Some(Definition::CreateStatistics(create)));
     }
     Ok(None)
 }
@@ -79,23 +66,6 @@ fn terms(c: &mut Cursor<'_>) -> Result<PolicyTerms> {
     Ok(terms)
 }
 
-fn statistics(c: &mut Cursor<'_>) -> Result<CreateStatistics> {
-    let if_not_exists = c.take(&["if", "not", "exists"]);
-    if c.word() == Some("on") {
-        return Err(c.error());
-    }
-    let name = c.object_name()?;
-    let mut kinds = vec![];
-    if c.take_token(&Token::LParen) {
-        kinds = c.list(Cursor::ident)?;
-        c.expect_token(&Token::RParen)?;
-    }
-    c.expect(&["on"])?;
-    let columns = c.list(|c| c.part(|p| p.parse_expr()))?;
-    c.expect(&["from"])?;
-    Ok(CreateStatistics { name, if_not_exists, kinds, columns, table: c.object_name()? })
-}
-
 /// What follows ALTER; `None`: another object is altered.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if !c.take(&["policy"]) {
@@ -117,12 +87,6 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         let table = c.object_name()?;
         c.cascade();
         return Ok(Some(Definition::DropPolicy { name, table, if_exists }));
-    }
-    if c.take(&["statistics"]) {
-        let if_exists = c.take(&["if", "exists"]);
-        let names = c.list(Cursor::object_name)?;
-        c.cascade();
-        return Ok(Some(Definition::DropStatistics { names, if_exists }));
     }
     Ok(None)
 }
