@@ -62,7 +62,7 @@ OLDER      ?=
 help: ## this list
 	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
 	@echo "make cluster        the same with three nodes, and keys that kill and revive them"
-	@echo "make test           everything CI runs (budget: 45 minutes with nothing built, 2 cores)"
+	@echo "make test           everything CI runs (about an hour on 2 cores, after the dependencies)"
 	@echo "make bench          pgbench and TPC-H on PhantomDB and its peers (BENCH_ARGS=... TPCH_ARGS=...)"
 	@echo "make build          the release binaries"
 	@echo "make package        a .deb and a tar.gz, in DIST=$(DIST)"
@@ -141,13 +141,13 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: ## everything CI runs
-	@echo "make test runs (budgets for 2 cores; the first compile of the dependencies is in the second line):"
+	@echo "make test runs (times on 2 cores; the first compile of RocksDB and the dependencies takes 30 minutes more):"
 	@echo "   1 min  rustfmt"
-	@echo "  26 min  RocksDB, clippy and the release build, all targets, warnings are errors"
-	@echo "  12 min  unit, property, golden and model tests of every crate"
-	@echo "   2 min  SQL suites on the built binary, on both executors"
-	@echo "   2 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups, columns against rows"
-	@echo "   2 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
+	@echo "  25 min  clippy and the release build, all targets, warnings are errors"
+	@echo "  25 min  unit, property, golden and model tests of every crate"
+	@echo "   6 min  SQL suites on the built binary, on both executors"
+	@echo "   3 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups, columns against rows"
+	@echo "   5 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@echo "   1 min  a dump of PostgreSQL 15 with partitions, inheritance, triggers and views, there and back"
 	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
