@@ -141,7 +141,7 @@ fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: ## everything CI runs
-	@echo "make test runs (times on 2 cores; the first compile of RocksDB and the dependencies takes 30 minutes more):"
+	@echo "make test runs (estimates for 2 cores; the first compile of RocksDB and the dependencies takes 30 minutes more):"
 	@echo "   1 min  rustfmt"
 	@echo "  25 min  clippy and the release build, all targets, warnings are errors"
 	@echo "  25 min  unit, property, golden and model tests of every crate"
