@@ -180,6 +180,7 @@ impl Loop {
                 Err(error) => return Err(error),
             }
         }
+        self.mailbox.set_engine_full(false);
         self.answer();
         let bytes = self.driver.take_applied_bytes();
         self.checkpointer.applied(bytes, || self.driver.log_pressure());
@@ -206,7 +207,6 @@ impl Loop {
         // For the other nodes this is a disk that has hung for long enough.
         self.driver.shared().liveness.waits_for_disk(Some(Duration::ZERO));
         std::thread::sleep(ENGINE_FULL_PAUSE);
-        self.mailbox.set_engine_full(false);
     }
 
     /// A clean end: engine durable, log cut to it and sealed.
