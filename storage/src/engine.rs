@@ -23,7 +23,7 @@ pub mod mem;
 
 pub use any::{AnyEngine, AnyIter, AnySnapshot};
 pub use batch::{BatchReader, Op, WriteBatch};
-pub use hybrid::{is_in_btree, reaches_btree};
+pub use hybrid::{btree_span, is_in_btree, reaches_btree};
 
 use crate::{Result, Ts};
 

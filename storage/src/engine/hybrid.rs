@@ -32,7 +32,7 @@ use crate::vfs::RealVfs;
 use crate::{Error, Result, Ts};
 pub use read::{HybridIter, HybridSnapshot};
 use route::Store;
-pub use route::{is_in_btree, reaches_btree};
+pub use route::{btree_span, is_in_btree, reaches_btree};
 use staged::StagedFiles;
 
 /// The folders of the two stores in a data directory.

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use storage::Ts;
-use storage::engine::{Engine as _, RangeId, Snapshot as _, Span, is_in_btree, reaches_btree};
+use storage::engine::{Engine as _, RangeId, Snapshot as _, Span, btree_span, is_in_btree, reaches_btree};
 
 use super::sweep::WORTH_PART;
 use super::{Covered, History, record, stored};
@@ -33,7 +33,6 @@ const LEAST_BYTES: u64 = 16 << 10;
 const MARKER_BYTES: u64 = 64;
 
 /// See the module.
-#[derive(Default)]
 pub(crate) struct BtreeGc {
     /// Snapshots below it may miss versions in the B+tree.
     floor: AtomicU64,
@@ -41,6 +40,15 @@ pub(crate) struct BtreeGc {
     history: Mutex<History>,
     /// Covered until the last turn. A commit counts that before it has its timestamp, so it waits for the next one.
     counted: Mutex<BTreeMap<Vec<u8>, Covered>>,
+}
+
+impl Default for BtreeGc {
+    /// What was covered before this start, or under another leader, is not known: the whole tree is looked through once.
+    fn default() -> BtreeGc {
+        let (floor, views, history) = Default::default();
+        let unknown = BTreeMap::from([(btree_span().lo, Covered::default())]);
+        BtreeGc { floor, views, history, counted: Mutex::new(unknown) }
+    }
 }
 
 impl BtreeGc {
@@ -106,8 +114,13 @@ impl TxnDb {
         let least = LEAST_BYTES.min(self.limits.gc_bytes as u64);
         let (all, mut due) = (self.btree_gc.history.lock().due.clone(), vec![]);
         for (index, covered) in all {
-            let garbage = covered.bytes + covered.deletes * MARKER_BYTES;
-            let span = Span { hi: prefix_end(&index), lo: index };
+            let (span, garbage) = match btree_span() {
+                whole if whole.lo == index => (whole.clone(), self.backend.engine().approx_bytes(&whole)?),
+                _ => (
+                    Span { hi: prefix_end(&index), lo: index },
+                    covered.bytes + covered.deletes * MARKER_BYTES,
+                ),
+            };
             if garbage >= least && garbage >= self.backend.engine().compacted_with(&span)? / WORTH_PART {
                 due.push(span);
             }

@@ -53,6 +53,14 @@ impl CoveredKeys {
         }
     }
 
+    /// Takes over the notes of one commit.
+    pub(crate) fn add_all(&self, noted: CoveredKeys) {
+        let mut shard = self.shards[0].0.lock();
+        for (index, covered) in noted.take(|_| true) {
+            shard.entry(index).or_default().add(covered);
+        }
+    }
+
     /// What has been noted of some indexes since it was last taken.
     pub(crate) fn take(&self, is_wanted: fn(&[u8]) -> bool) -> BTreeMap<Vec<u8>, Covered> {
         let mut all = BTreeMap::<Vec<u8>, Covered>::new();

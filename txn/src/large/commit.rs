@@ -22,6 +22,7 @@ use super::{Large, area, record, resolve, spill};
 use crate::buffer::{Expect, Write};
 use crate::commit::{check_required, check_write, fence_span, validate_reads};
 use crate::db::off_thread;
+use crate::gc::CoveredKeys;
 use crate::key;
 use crate::large::area::{AreaCursor, Spilled};
 use crate::large::spill::Pipeline;
@@ -41,7 +42,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     }
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
     let (validated, checked) = (db.clone(), large.clone());
-    off_thread(move || validate(&validated, &checked, snapshot)).await?;
+    let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
     db.keep_time().await;
     let ts = stamp(&db, &large)?;
     let required = txn.take_required();
@@ -61,6 +62,8 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let mut pipeline = Pipeline::new(db.clone());
     pipeline.send(batch).await?;
     pipeline.drain().await?;
+    // Not before: the collector would look for this garbage while there is none.
+    db.participant.covered.add_all(covered);
     drop(deciding);
     db.participant.metrics.large_commits.add(1);
     Ok(ts)
@@ -88,10 +91,11 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) {
     }
 }
 
-/// Step 3.
-fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<()> {
+/// Step 3. Answers what the writes will cover.
+fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredKeys> {
+    let covered = CoveredKeys::default();
     if db.participant.planted.has(Bug::LargeUnchecked) {
-        return Ok(());
+        return Ok(covered);
     }
     let unresolved = db.participant.large.unresolved(Ts::MAX);
     let snapshot = db.backend.snapshot();
@@ -107,12 +111,12 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<()> {
                 let newest = committed.newest(key)?;
                 let newest = super::newest(&unresolved, &snapshot, key, Ts::MAX, newest)?;
                 check_write(&Key::copy_from_slice(key), &newest, &write, require, isolation)?;
-                db.participant.covered.note(key, &newest, write.row.is_none());
+                covered.note(key, &newest, write.row.is_none());
             }
             area.advance()?;
         }
     }
-    Ok(())
+    Ok(covered)
 }
 
 /// Step 4 for what the area holds of keys that are not written: nobody may commit into the indexes below `ts` any

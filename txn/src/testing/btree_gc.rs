@@ -81,3 +81,14 @@ fn the_past_can_be_read_for_as_long_as_was_promised() {
     turns(&db, 110..112);
     assert!(old < db.btree_safe_point());
 }
+
+#[test]
+fn what_was_deleted_before_a_start_leaves_after_it() {
+    let (node, db) = TestNode::start(&Limits::default());
+    write(&db, Some("job"));
+    let old = db.snapshot_ts();
+    write(&db, None);
+    let (_node, restarted) = TestNode::restart(node.engine.clone(), &Limits::default(), node.last_ts());
+    turns(&restarted, 0..12);
+    assert!(old < restarted.btree_safe_point());
+}

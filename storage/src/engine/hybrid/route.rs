@@ -21,7 +21,7 @@ pub fn is_in_btree(key: &[u8]) -> bool {
 }
 
 /// The keys of all tables in the B+tree.
-pub(super) fn btree_span() -> Span {
+pub fn btree_span() -> Span {
     Span { lo: LO.to_vec(), hi: HI.to_vec() }
 }
 
