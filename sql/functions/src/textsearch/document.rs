@@ -102,10 +102,11 @@ pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
     let mut at = 0;
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
-        // What a word goes on behind is no number or address.
+        // What a word goes on behind is no address, and no number unless it has more than digits.
         let whole = |(kind, regex): &(Kind, Regex)| {
             let end = regex.find(rest)?.end();
-            let passed = matches!(kind, Kind::Markup | Kind::Ignored);
+            let passed = matches!(kind, Kind::Markup | Kind::Ignored)
+                || *kind == Kind::Number && !rest[..end].bytes().all(|byte| byte.is_ascii_digit());
             (end > 0 && (passed || !rest[end..].starts_with(is_part))).then_some((*kind, end))
         };
         let begins = is_part(c) || "<&/+-_".contains(c);
@@ -166,6 +167,7 @@ mod tests {
                 "3.14 -7 1e5 1.2.3 42abc /usr/local/lib foo/bar",
             ),
             ("<b class=\"x\">bold</b> &amp; it's", "bold it s"),
+            ("3.5mm 1.2.3rc 1e5x -7abc v1.5mm 3.5mm.jpg", "3.5 mm 1.2.3 rc 1e5 x -7 abc v1.5mm 3.5mm.jpg"),
             ("2024-01-05 a+b C++", "2024 -01 -05 a b C"),
         ] {
             let found: Vec<&str> = tokens(text).iter().map(|token| token.text).collect();

@@ -36,8 +36,8 @@ pub(super) fn found<'v>(vector: &'v Vector, query: &Query) -> impl Iterator<Item
         }
         let wanted = |position: &&Position| weights == 0 || weights >> position.weight & 1 == 1;
         let positions: Vec<Position> = lexeme.positions.iter().filter(wanted).copied().collect();
-        // Without places a word has the weight D.
-        let fits = !positions.is_empty() || weights == 0 || (lexeme.positions.is_empty() && weights & 1 == 1);
+        // Without places a word has no weight, and any will do.
+        let fits = !positions.is_empty() || lexeme.positions.is_empty();
         fits.then_some(positions)
     })
 }

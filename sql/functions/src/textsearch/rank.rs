@@ -59,12 +59,13 @@ pub(super) fn given_weights(value: Option<&Datum>) -> Result<[f32; 4]> {
     Ok(weights)
 }
 
-/// The query's words, each once.
+/// The query's words, each once. The weights that it asks for do not count here.
 fn distinct_words(query: &Query, out: &mut Vec<Query>) {
     match query {
-        Query::Word { .. } => {
-            if !out.contains(query) {
-                out.push(query.clone());
+        Query::Word { word, prefix, .. } => {
+            let word = Query::Word { word: word.clone(), prefix: *prefix, weights: 0 };
+            if !out.contains(&word) {
+                out.push(word);
             }
         }
         Query::Not(inner) => distinct_words(inner, out),
