@@ -153,6 +153,28 @@ async fn a_table_changes_its_store_while_others_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_never_reads_a_copy_that_was_being_filled() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (client, early, during) = (connect(&server).await, connect(&server).await, connect(&server).await);
+    let tables =
+        "create table t (id int primary key, v text); insert into t values (1, '1'); create table other ()";
+    client.batch_execute(tables).await.unwrap();
+    let begin = "begin isolation level repeatable read; select from other";
+    early.batch_execute(begin).await.unwrap();
+    let change = Change::begin(&server, "alter table t set access method btree").await;
+    during.batch_execute(begin).await.unwrap();
+    assert_eq!(change.end().await, None);
+    assert_eq!(rows(&early).await, "1:text:1");
+    for late in [&early, &during] {
+        let refused = late.execute("update t set v = 'all'", &[]).await.unwrap_err();
+        assert_eq!(refused.code().unwrap().code(), "40001");
+    }
+    drop((client, early, during));
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nothing_else_changes_a_table_whose_column_does() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;

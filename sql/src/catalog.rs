@@ -214,6 +214,11 @@ impl CatalogSnapshot {
         }
     }
 
+    /// The tables that have one.
+    pub fn with_successors(&self) -> impl Iterator<Item = Oid> {
+        self.successors.keys().copied()
+    }
+
     /// Tables whose foreign keys point at `table`.
     pub fn referencing(&self, table: Oid) -> impl Iterator<Item = &TableDescriptor> {
         self.referenced_by.get(&table).into_iter().flatten().filter_map(|oid| self.table(*oid))

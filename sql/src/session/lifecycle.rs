@@ -22,7 +22,7 @@ use crate::shared::hub::SessionEntry;
 use crate::shared::usage::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
 use crate::types::now;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
 
 /// Who connected to what.
@@ -342,7 +342,11 @@ impl Session {
     /// Gives the newest catalog to the transaction, unless it changed definitions itself.
     pub(super) fn refresh_catalog(&mut self) -> Result<()> {
         self.newest_catalog()?;
+        let keeps_snapshot = !self.sees_newest();
         if let Some(handle) = &mut self.txn.handle {
+            if keeps_snapshot && handle.would_lose_rows(&self.catalog.1) {
+                return Err(SqlError::schema_changed().past_replanning());
+            }
             handle.refresh_catalog(&self.catalog.1);
         }
         Ok(())

@@ -321,6 +321,17 @@ impl TxnHandle {
         &mut self.catalog
     }
 
+    /// Whether a newer catalog would show other rows at the same snapshot: those of a table that has been read are elsewhere,
+    /// or a copy that was being filled has become the table.
+    pub fn would_lose_rows(&self, newer: &CatalogSnapshot) -> bool {
+        let known = self.catalog.shared();
+        let read =
+            self.locked.iter().filter(|(_, mode)| *mode == TableMode::AccessShare).map(|(table, _)| *table);
+        read.chain(known.with_successors())
+            .filter_map(|table| known.table(table).zip(newer.table(table)))
+            .any(|(old, new)| old.storage_id != new.storage_id)
+    }
+
     /// Replaces the catalog by a newer committed one, unless the transaction changed its own.
     pub fn refresh_catalog(&mut self, catalog: &Arc<CatalogSnapshot>) {
         if self.catalog.changes().is_empty() && !Arc::ptr_eq(self.catalog.shared(), catalog) {
