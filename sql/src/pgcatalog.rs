@@ -56,7 +56,7 @@ mod tests;
 pub(crate) use attribute::type_storage;
 pub(crate) use deparse::index_columns;
 pub(crate) use expression::{condition, query_expression};
-pub(crate) use index::{class_for, class_of, class_shown, operator_family};
+pub(crate) use index::{class_for, class_name, class_of, class_shown, operator_family};
 pub use kept::CatalogShelf;
 pub(crate) use kept::{CatalogRows, KeyValues};
 pub(super) use views::{bound_view, builtin_index_definition, view_definition};

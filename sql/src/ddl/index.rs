@@ -8,17 +8,19 @@ use super::stored::granted_text;
 use super::{binding, change, dependency, online, rewrite, volatility};
 use crate::bind::{Kept, Names, bind_stored_condition, bind_stored_expr, output_type};
 use crate::catalog::{
-    AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
+    AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
 };
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
 use crate::parse::keys::unmarked;
-use crate::pgcatalog::class_for;
+use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
-use sqlparser::ast::{CreateIndex, Expr, Ident, IndexColumn as AstColumn, ObjectName, OrderBySort};
+use sqlparser::ast::{
+    CreateIndex, Expr, Ident, IndexColumn as AstColumn, ObjectName, OrderBySort, Value, ValueWithSpan,
+};
 
 pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Result<String> {
     let done = || Ok("CREATE INDEX".to_owned());
@@ -109,7 +111,10 @@ fn option(method: AccessMethod, expr: &Expr) -> Result<(String, String)> {
     if let Expr::BinaryOp { left, op: sqlparser::ast::BinaryOperator::Eq, right } = expr {
         let name = left.to_string();
         check_option(method, &name)?;
-        let value = right.to_string();
+        let value = match &**right {
+            Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(text), .. }) => text.clone(),
+            other => other.to_string(),
+        };
         refuse_beyond(method, &name, &value)?;
         return Ok((name, value));
     }
@@ -147,7 +152,7 @@ fn refuse_beyond(method: AccessMethod, name: &str, value: &str) -> Result<()> {
         (AccessMethod::IvfFlat, "lists") => (1, 32768),
         _ => return Ok(()),
     };
-    let number: Option<i32> = value.trim_matches('\'').parse().ok();
+    let number: Option<i32> = value.parse().ok();
     let invalid = |message| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     match number {
         Some(number) if (least..=most).contains(&number) => Ok(()),
@@ -310,6 +315,32 @@ fn other_class(
     }
 }
 
+/// Fails unless the operator classes of a column's indexes take the type that it has now.
+pub(super) fn refuse_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: &Column) -> Result<()> {
+    let catalog = cx.txn.catalog().snapshot();
+    let ty = catalog.base_type(column.ty).oid;
+    for index in catalog.indexes_of(table.oid).filter(|index| index.method != AccessMethod::Btree) {
+        for part in index.columns.iter().filter(|part| part.expr.is_none() && part.column == column.number) {
+            match class_name(part.class) {
+                None => other_class(cx, index.method, None, ty).map(drop)?,
+                Some(class) if class_for(catalog, index.method, ty, Some(&class)).is_none() => {
+                    return Err(not_accepted(cx, &class, ty));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+fn not_accepted(cx: &ExecContext<'_>, class: &str, ty: Oid) -> SqlError {
+    let ty = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(ty, -1);
+    SqlError::new(
+        SqlState::DATATYPE_MISMATCH,
+        format!("operator class \"{class}\" does not accept data type {ty}"),
+    )
+}
+
 /// The operator classes that sort as the default one does: text compares by bytes here, which is what
 /// the pattern classes are for.
 fn operator_class(cx: &ExecContext<'_>, name: &ObjectName, ty: Oid) -> Result<Oid> {
@@ -324,11 +355,7 @@ fn operator_class(cx: &ExecContext<'_>, name: &ObjectName, ty: Oid) -> Result<Oi
         if types.contains(&ty) {
             return Ok(Oid(*oid));
         }
-        let message = format!(
-            "operator class \"{class}\" does not accept data type {}",
-            crate::types::format_type(ty, -1)
-        );
-        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        return Err(not_accepted(cx, &class, ty));
     }
     let default = match ty {
         Oid::VARCHAR => "text_ops",

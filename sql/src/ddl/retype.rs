@@ -11,7 +11,7 @@ use super::table::set_layout;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
-use crate::bind::Names;
+use crate::bind::{Names, bind_stored_expr};
 use crate::catalog::{Descriptor, SuccessorDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
@@ -139,6 +139,9 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -
     for change in changes {
         conversions.extend(convert(cx, &old.table, &mut table, change)?);
     }
+    for text in table.statistics.iter().flat_map(|statistics| &statistics.expressions) {
+        bind_stored_expr(cx.txn.catalog().snapshot(), text, Some(&table), None)?;
+    }
     if conversions.is_empty() {
         change::exclude_users(cx, &old.table).await?;
         return change::replace(cx, Descriptor::Table(table)).await.map(|()| vec![]);
@@ -204,6 +207,7 @@ fn convert(
     check_default(cx, table, at, to)?;
     let column = &mut new.columns[at];
     (column.ty, column.hints.storage) = (to, None);
+    index::refuse_type(cx, table, column)?;
     if using.is_none() && holds_all(from, to) {
         return Ok(None);
     }

@@ -1,7 +1,7 @@
 //! CREATE, ALTER and DROP STATISTICS: kept with their table, for `analyze::group`.
 
 use super::names::{display, fold, missing, new_schema, parts, path, schema_named, table, target};
-use super::stored::granted_text;
+use super::stored::{StoredText, granted_text};
 use super::{change, index, owner, role};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
@@ -26,7 +26,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
             expr => {
                 let text = granted_text(cx, expr.to_string(), Some(&table))?;
                 bind_stored_expr(cx.txn.catalog().snapshot(), &text, Some(&table), None)?;
-                expressions.push(text);
+                expressions.push(StoredText::new(&text).unqualified(cx.txn.catalog().snapshot(), &table));
             }
         }
     }

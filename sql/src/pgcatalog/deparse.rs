@@ -192,7 +192,10 @@ pub(crate) fn index(
         text += " NULLS NOT DISTINCT";
     }
     if !index.options.is_empty() {
-        let option = |(name, value): &(String, String)| format!("{name}={}", quote_standard(value));
+        let option = |(name, value): &(String, String)| match quote_identifier(value) == *value {
+            true => format!("{name}={value}"),
+            false => format!("{name}={}", quote_standard(value)),
+        };
         text += &format!(" WITH ({})", index.options.iter().map(option).collect::<Vec<_>>().join(", "));
     }
     if let Some(predicate) = &index.predicate {

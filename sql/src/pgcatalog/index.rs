@@ -85,7 +85,7 @@ pub(crate) fn operator_family(
 }
 
 /// The name of an operator class.
-pub(super) fn class_name(class: Oid) -> Option<String> {
+pub(crate) fn class_name(class: Oid) -> Option<String> {
     match builtin::rows_of("pg_opclass", 0, class).first().map(|row| &row[2]) {
         Some(Datum::Text(name)) => Some(name.to_string()),
         _ => None,

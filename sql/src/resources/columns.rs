@@ -32,7 +32,7 @@ pub(crate) struct ColumnStore {
 /// What a table's kept columns are made of.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contents {
-    /// With what its user-defined types were (`TableCodec::shown_version`): others show other values.
+    /// With the shape of its columns (`CopyForm::shape`): other types and defaults show other values of the same rows.
     Rows(Stamp, u64),
     Segments,
 }

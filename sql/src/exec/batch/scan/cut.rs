@@ -109,7 +109,7 @@ impl Cut {
             self.pieces = self.by_rows(part)?.into_iter().map(Piece::Rows).collect();
             return Ok(());
         };
-        let (contents, slots) = (Contents::Rows(stamp, codec.shown_version()), slots(part));
+        let (contents, slots) = (Contents::Rows(stamp, codec.copy_form().shape), slots(part));
         let (table, freed) = memory.columns.table(codec.prefix(), contents, slots, || self.by_rows(part))?;
         memory.give_up(freed);
         self.pieces = (0..table.spans.len()).map(Piece::Stamped).collect();
