@@ -9,6 +9,7 @@ use crate::kernels::aggregate::nest;
 use crate::plan::row_key;
 use crate::registry::Registry;
 use crate::resources::error::{from_df, to_df};
+use crate::types::order::integer;
 use crate::types::{Datum, opaque};
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
@@ -215,12 +216,15 @@ impl Runner {
 
     /// The key of a row; `None` when a value is null.
     fn key<'d>(&self, row: impl Iterator<Item = &'d Datum>) -> Result<Option<Vec<u8>>> {
-        let typed: Vec<(Oid, &Datum)> = self.sub.columns.iter().map(|c| c.ty.oid).zip(row).collect();
-        if typed.iter().any(|(_, value)| value.is_null()) {
-            return Ok(None);
-        }
         let mut key = vec![];
-        row_key(&typed, &mut key)?;
+        for (column, value) in self.sub.columns.iter().zip(row) {
+            match (column.ty.oid, integer(value)) {
+                _ if value.is_null() => return Ok(None),
+                // The two sides may be of different widths.
+                (Oid::INT2 | Oid::INT4 | Oid::INT8, Some(number)) => key.extend(number.to_be_bytes()),
+                (ty, _) => row_key(&[(ty, value)], &mut key)?,
+            }
+        }
         Ok(Some(key))
     }
 

@@ -14,8 +14,12 @@ use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use std::iter::Chain;
 use std::ops::Range;
 use std::sync::Arc;
+
+/// Places of rows: before those that a frame excludes, the row itself among them, behind them.
+type FrameRows = Chain<Chain<Range<usize>, Range<usize>>, Range<usize>>;
 
 /// The calls over one window. The operator reads, in this order: partition columns, order columns,
 /// then each call's arguments and filter.
@@ -247,8 +251,8 @@ impl Partition<'_> {
             What::Ntile => (0..count).map(|i| self.ntile(call, i)).collect(),
             What::Lag => (0..count).map(|i| self.shifted(call, i, -1)).collect(),
             What::Lead => (0..count).map(|i| self.shifted(call, i, 1)).collect(),
-            What::FirstValue => self.in_frame(call, |frame, _| Ok(frame.first().copied())),
-            What::LastValue => self.in_frame(call, |frame, _| Ok(frame.last().copied())),
+            What::FirstValue => self.in_frame(call, |frame, _| Ok(frame.next())),
+            What::LastValue => self.in_frame(call, |frame, _| Ok(frame.next_back())),
             What::NthValue => self.in_frame(call, |frame, row| {
                 let n = match &row[call.args[1]] {
                     Datum::Null => return Ok(None),
@@ -260,7 +264,7 @@ impl Partition<'_> {
                         ));
                     }
                 };
-                Ok(frame.get(n - 1).copied())
+                Ok(frame.nth(n - 1))
             }),
         }
     }
@@ -310,27 +314,27 @@ impl Partition<'_> {
     fn in_frame(
         &self,
         call: &WindowFunction,
-        pick: impl Fn(&[usize], &[Datum]) -> Result<Option<usize>>,
+        pick: impl Fn(&mut FrameRows, &[Datum]) -> Result<Option<usize>>,
     ) -> Result<Vec<Datum>> {
         (0..self.rows.len())
             .map(|i| {
-                let frame: Vec<usize> = self.frame(i)?.collect();
-                let picked = pick(&frame, &self.rows[i])?;
+                let picked = pick(&mut self.frame(i, 0), &self.rows[i])?;
                 Ok(picked.map_or(Datum::Null, |at| self.rows[at][call.args[0]].clone()))
             })
             .collect()
     }
 
-    /// The rows of a row's frame.
-    fn frame(&self, row: usize) -> Result<impl Iterator<Item = usize> + use<'_>> {
-        let range = self.range(row);
-        let (exclude, group) = (self.work.frame.exclude, self.group(row));
-        Ok(range.filter(move |i| match exclude {
-            FrameExclude::NoOthers => true,
-            FrameExclude::CurrentRow => *i != row,
-            FrameExclude::Group => !group.contains(i),
-            FrameExclude::Ties => *i == row || !group.contains(i),
-        }))
+    /// The rows of a row's frame, `from` that place on. Any of them is reached at once.
+    fn frame(&self, row: usize, from: usize) -> FrameRows {
+        let (all, own) = (self.range(row), row..row + 1);
+        let (excluded, spared) = match self.work.frame.exclude {
+            FrameExclude::NoOthers => (0..0, 0..0),
+            FrameExclude::CurrentRow => (own, 0..0),
+            FrameExclude::Group => (self.group(row), 0..0),
+            FrameExclude::Ties => (self.group(row), own),
+        };
+        let within = |part: Range<usize>| part.start.max(all.start).max(from)..part.end.min(all.end);
+        within(0..excluded.start).chain(within(spared)).chain(within(excluded.end..all.end))
     }
 
     fn range(&self, row: usize) -> Range<usize> {
@@ -406,7 +410,7 @@ impl Partition<'_> {
             if !grows {
                 state = kernel.start();
             }
-            for i in self.frame(row)?.skip_while(|i| grows && *i < done) {
+            for i in self.frame(row, if grows { done } else { 0 }) {
                 let there = &self.rows[i];
                 if call.filter.is_some_and(|at| !matches!(there[at], Datum::Bool(true))) {
                     continue;

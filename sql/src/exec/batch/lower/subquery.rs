@@ -68,10 +68,9 @@ impl Lowerer {
             SubqueryKind::Quantified { all, mut left, op, functions, negated } => {
                 *rel = self.subqueries(rel.clone(), &mut left)?;
                 let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();
-                let same = left
-                    .iter()
-                    .zip(&lowered.columns)
-                    .all(|(l, r)| l.ty.oid == r.ty.oid && key_class(l.ty.oid, &self.env.catalog).is_ok());
+                let same = left.iter().zip(&lowered.columns).all(|(l, r)| {
+                    have_one_key(l.ty.oid, r.ty.oid) && key_class(l.ty.oid, &self.env.catalog).is_ok()
+                });
                 let hashed = !all
                     && same
                     && left.len() == lowered.columns.len()
@@ -272,5 +271,10 @@ pub(super) fn innermost_calls(exprs: &[Expr]) -> Result<Vec<(String, Expr)>> {
 
 /// Whether a function is the `=` of one type.
 fn is_equality(function: Oid) -> bool {
-    Registry::get().equality(function).is_some_and(|o| o.left == o.right)
+    Registry::get().equality(function).is_some_and(|o| have_one_key(o.left, o.right))
+}
+
+/// Whether equal values of two types are hashed alike.
+fn have_one_key(left: Oid, right: Oid) -> bool {
+    left == right || [left, right].iter().all(|ty| matches!(*ty, Oid::INT2 | Oid::INT4 | Oid::INT8))
 }
