@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use bench::analytics::contest::{Contest, choose};
 use bench::analytics::disk;
-use bench::analytics::stage::{Stage, start_postgres, statement};
+use bench::analytics::stage::{Stage, connect, rows, start_postgres, statement};
 use bench::launch::running::Running;
 use bench::launch::{self, Server};
 use bench::report::say;
-use bench::tpch::QUERIES;
 use bench::tpch::compare::Exactness;
 use bench::tpch::data::{Keys, Loading, Tools, load, load_aside};
 use bench::tpch::peer::{self, Library, Peer};
+use bench::tpch::{QUERIES, Query};
 use clap::{Parser, ValueEnum};
+use sqllogic::wire::Target;
 
 /// The 22 queries of TPC-H on several engines in turns: times, ratios, rows compared.
 #[derive(Parser)]
@@ -121,8 +122,21 @@ fn run(options: &Options) -> Result<(), String> {
     if options.parts.contains(&Part::Index) {
         statement(node.target(), "CREATE INDEX lineitem_shipdate ON lineitem (l_shipdate)")?;
         contest.again("with the index", &mut options.client(&node), options.runs);
+        contest.note(users_of_index(node.target(), &queries)?);
     }
     contest.end(Some(&options.json))
+}
+
+/// The times of all other queries differ by chance alone.
+fn users_of_index(target: &Target, queries: &[Query]) -> Result<String, String> {
+    let (mut wire, mut users) = (connect(target)?, vec![]);
+    for query in queries {
+        let plan = rows(&mut wire, &format!("EXPLAIN {}", query.sql))?;
+        if plan.iter().flatten().flatten().any(|line| line.contains("lineitem_shipdate")) {
+            users.push(query.name);
+        }
+    }
+    Ok(format!("{} of {} plans name the index: {users:?}", users.len(), queries.len()))
 }
 
 fn load_phantomdb(options: &Options, node: &Running, csv: &Path) -> Result<Loading, String> {
