@@ -252,3 +252,26 @@ async fn the_ends_of_an_order_are_found_in_few_segments_also_when_they_change() 
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn skipped_segments_tell_nothing_of_hidden_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = support::start(support::options(dir.path())).await;
+    let client = support::connect(&server).await;
+    for statement in [
+        "create table pay with (columnar = on) as select i as amount, 'x' as who, date '2020-01-01' as day from generate_series(1, 60000) i",
+        "create role eve; grant select on pay to eve; alter table pay enable row level security",
+        "create policy own on pay using (who = current_user)",
+        "analyze pay",
+    ] {
+        ask(&client, statement).await.unwrap();
+    }
+    let plan = "explain analyze select count(*) from pay where day < current_date and amount > 60000";
+    let own = ask(&client, plan).await.unwrap().join("\n");
+    assert!(own.contains("Segments Skipped") && !own.contains("Segments Read"), "{own}");
+    ask(&client, "set role eve").await.unwrap();
+    let hers = ask(&client, plan).await.unwrap().join("\n");
+    assert!(hers.contains("Columnar Scan") && !hers.contains("Segments"), "{hers}");
+    drop(client);
+    server.shutdown().await.unwrap();
+}

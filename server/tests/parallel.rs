@@ -36,3 +36,41 @@ async fn short_cuts_of_large_queries_change_no_answer() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn joins_that_do_not_fit_go_on_with_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { memory: Some("256MiB".to_owned()), ..support::options(dir.path()) };
+    let server = support::start(options).await;
+    let client = support::connect(&server).await;
+    let table =
+        "create table wide as select i as id, nullif(i + 100, 200) as next, repeat(md5(i::text), 64) as pad
+        from generate_series(1, 60000) i";
+    ask(&client, table).await.unwrap();
+    ask(&client, "analyze").await.unwrap();
+    let joined = |kind: &str| {
+        format!(
+            "select count(*), count(a.id), count(b.id), count(*) filter (where a.pad = b.pad)
+             from wide a {kind} join wide b on a.next = b.id"
+        )
+    };
+    let exists = "select count(*) from wide a where exists (select from wide b where b.id = a.next and b.pad <> a.pad)";
+    for (query, answer) in [
+        (joined("inner"), "59899|59899|59899|0"),
+        (joined("left"), "60000|60000|59899|0"),
+        (joined("full"), "60101|60000|60000|0"),
+        (exists.to_owned(), "59899"),
+        (exists.replace("exists", "not exists"), "101"),
+    ] {
+        assert_eq!(one(&client, &query).await, answer, "{query}");
+    }
+    let sorted =
+        "select a.id from wide a join wide b on a.next = b.id and a.pad <> b.pad order by b.next desc";
+    let rows = ask(&client, sorted).await.unwrap();
+    let ids = rows.iter().map(|row| row.parse::<i32>().unwrap());
+    assert!(ids.eq((1..=59900).rev().filter(|id| *id != 100)));
+    let plan = ask(&client, &format!("explain analyze {}", joined("inner"))).await.unwrap().join("\n");
+    assert!(plan.contains("Disk Usage") && plan.contains("rows=59899 loops"), "{plan}");
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -11,7 +11,7 @@ use txn::TxnDb;
 
 /// Opens the SQL layer over a store, and lets the jobs go on that were under way when the node stopped.
 pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> {
-    let engine = Engine::new(options.memory_bytes, batch::planner)?;
+    let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
     let node = SqlNode::load(db, options, engine).await?;
     migration::run(&node).await;
     jobs::start(&node);

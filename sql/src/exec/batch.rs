@@ -10,7 +10,8 @@
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
 //!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
-//!    `up_to_error`: the rows that go out before an error. `once`: nested loops that lack memory.
+//!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
+//!    `doubt`: what DataFusion must not conclude. `wrap`: the operator that these share.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
@@ -25,6 +26,7 @@ mod column;
 pub(crate) mod columnar;
 mod decimal;
 mod decode;
+mod doubt;
 mod env;
 mod explain;
 mod functions;
@@ -45,6 +47,7 @@ mod scalar;
 mod scan;
 mod shared;
 mod sort;
+mod spill;
 mod subplan;
 mod turns;
 mod unary;
@@ -52,8 +55,9 @@ mod up_to_error;
 mod vector;
 mod virtual_table;
 mod window;
+mod wrap;
 
 pub(crate) use env::GivenRows;
 pub(crate) use explain::explain;
-pub(crate) use physical::planner;
+pub(crate) use physical::with_planner;
 pub(crate) use run::{BatchState, run};

@@ -137,7 +137,7 @@ impl Reader {
             Started::Node(node) => Ok(node.clone()),
             Started::Stopped => Err(broken("the follower stops")),
             Started::NotYet => {
-                let engine = Engine::new(self.options.memory_bytes, batch::planner)?;
+                let engine = Engine::new(self.options.memory_bytes, batch::with_planner)?;
                 let node = SqlNode::of_replica(self.shared.replica.db(), self.options.clone(), engine);
                 *started = Started::Node(node.clone());
                 Ok(node)

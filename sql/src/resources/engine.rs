@@ -8,7 +8,6 @@ use super::threads::{Priority, ThreadSet};
 use crate::{Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::context::QueryPlanner;
 use datafusion::execution::disk_manager::DiskManagerBuilder;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
@@ -73,8 +72,8 @@ pub struct Engine {
     low: ThreadSet,
 }
 
-/// Makes the planner of a session of DataFusion. The argument plans what runs inside a query more than once.
-pub(crate) type MakePlanner = fn(Option<SessionState>) -> Arc<dyn QueryPlanner + Send + Sync>;
+/// Gives a session of DataFusion its planner. The second argument plans what runs inside a query more than once.
+pub(crate) type MakePlanner = fn(SessionStateBuilder, Option<SessionState>) -> SessionStateBuilder;
 
 /// How many threads a query gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -280,12 +279,11 @@ fn state(
     rules.retain(|rule| rule.name() != "eliminate_cross_join");
     let own: Arc<dyn OptimizerRule + Send + Sync> = Arc::new(PushDown::default());
     rules.iter_mut().filter(|rule| rule.name() == own.name()).for_each(|rule| *rule = own.clone());
-    SessionStateBuilder::new()
+    planner(SessionStateBuilder::new(), inner)
         .with_optimizer_rules(rules)
         .with_config(config)
         .with_runtime_env(runtime.clone())
         .with_analyzer_rules(vec![])
-        .with_query_planner(planner(inner))
         .build()
 }
 

@@ -3,6 +3,8 @@
 use crate::{SqlError, SqlState};
 use datafusion::arrow::error::ArrowError;
 use datafusion::error::DataFusionError;
+use std::error::Error;
+use std::io;
 
 /// For code that DataFusion calls.
 pub(crate) fn to_df(error: SqlError) -> DataFusionError {
@@ -11,32 +13,32 @@ pub(crate) fn to_df(error: SqlError) -> DataFusionError {
 
 /// What the client is told of an error that came out of DataFusion.
 pub(crate) fn from_df(error: DataFusionError) -> SqlError {
-    find(&error).unwrap_or_else(|| match error.find_root() {
+    if let Some(ours) = causes(&error).find_map(|cause| cause.downcast_ref::<SqlError>()) {
+        return ours.clone();
+    }
+    if let Some(file) = causes(&error).filter_map(|cause| cause.downcast_ref::<io::Error>()).last() {
+        return of_file(file);
+    }
+    match error.find_root() {
         DataFusionError::ResourcesExhausted(detail) => {
             SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory").with_detail(detail.clone())
         }
         DataFusionError::ArrowError(arrow, _) => of_arrow(arrow),
         other => SqlError::internal(format!("query execution failed: {other}")),
-    })
+    }
 }
 
-/// The `SqlError` somewhere among the sources of an error.
-fn find(error: &(dyn std::error::Error + 'static)) -> Option<SqlError> {
-    let mut at = Some(error);
-    while let Some(error) = at {
-        if let Some(sql) = error.downcast_ref::<SqlError>() {
-            return Some(sql.clone());
+/// An error, and those that it came of.
+fn causes(error: &DataFusionError) -> impl Iterator<Item = &(dyn Error + 'static)> {
+    std::iter::successors(Some(error as &(dyn Error + 'static)), |error| {
+        match (error.downcast_ref::<DataFusionError>(), error.downcast_ref::<ArrowError>()) {
+            (Some(DataFusionError::External(inner)), _) | (_, Some(ArrowError::ExternalError(inner))) => {
+                Some(&**inner)
+            }
+            (Some(DataFusionError::Shared(inner)), _) => Some(&**inner),
+            _ => (*error).source(),
         }
-        at = match error.downcast_ref::<DataFusionError>() {
-            Some(DataFusionError::External(inner)) => Some(&**inner),
-            Some(DataFusionError::Shared(inner)) => Some(&**inner),
-            _ => match error.downcast_ref::<ArrowError>() {
-                Some(ArrowError::ExternalError(inner)) => Some(&**inner),
-                _ => error.source(),
-            },
-        };
-    }
-    None
+    })
 }
 
 fn of_arrow(error: &ArrowError) -> SqlError {
@@ -45,7 +47,25 @@ fn of_arrow(error: &ArrowError) -> SqlError {
         ArrowError::ArithmeticOverflow(_) => {
             SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value out of range")
         }
-        ArrowError::IoError(message, _) => SqlError::new(SqlState::IO_ERROR, message.clone()),
         other => SqlError::internal(format!("query execution failed: {other}")),
+    }
+}
+
+/// Queries write no files but temporary ones.
+pub(super) fn of_file(error: &io::Error) -> SqlError {
+    let is_full = error.kind() == io::ErrorKind::StorageFull;
+    let code = if is_full { SqlState::DISK_FULL } else { SqlState::IO_ERROR };
+    SqlError::new(code, format!("could not use a temporary file: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_is_told_through_the_writers_of_temporary_files() {
+        let full = io::Error::from(DataFusionError::IoError(io::ErrorKind::StorageFull.into()));
+        let error = DataFusionError::Shared(std::sync::Arc::new(ArrowError::from(full).into()));
+        assert_eq!(from_df(error).code(), SqlState::DISK_FULL);
     }
 }

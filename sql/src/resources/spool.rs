@@ -3,10 +3,10 @@
 //! In the file a value is its length, u64 little-endian, and its bytes as `types::opaque` has them.
 
 use super::engine::Threads;
-use super::error::from_df;
+use super::error::{from_df, of_file};
 use super::{Engine, HeldRows, bytes_of};
 use crate::types::{Datum, opaque};
-use crate::{Result, SqlError, SqlState};
+use crate::{Result, SqlError};
 use datafusion::execution::spill_file::{SpillFile, SpillWriter};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Read, Write};
@@ -38,9 +38,7 @@ impl std::fmt::Debug for Spool {
 }
 
 fn failed(error: std::io::Error) -> SqlError {
-    let is_full = error.kind() == std::io::ErrorKind::StorageFull;
-    let code = if is_full { SqlState::DISK_FULL } else { SqlState::SYSTEM_ERROR };
-    SqlError::new(code, format!("could not use a temporary file: {error}"))
+    of_file(&error)
 }
 
 impl Spool {

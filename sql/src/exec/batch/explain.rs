@@ -14,7 +14,9 @@ use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::serving;
 use super::scan::{COUNTS, ScanExec};
+use super::spill::Spill;
 use super::unary::UnaryExec;
+use super::wrap::{self, WrapExec};
 use crate::Result;
 use crate::exec::access::{ExecContext, members};
 use crate::ir::GivenSlot;
@@ -67,7 +69,8 @@ pub(crate) async fn explain(
     let (env, mut locks) = super::run::environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
-    let mut query = relational.query.clone();
+    let (mut query, mut hides_rows) = (relational.query.clone(), false);
+    query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
     if options.analyze {
         serving(answer_first(&mut query, &env, engine), &mut locks, cx).await?;
     }
@@ -88,7 +91,7 @@ pub(crate) async fn explain(
         execution = Some(begun.elapsed());
     }
     let names = Names::new(&planned.plan, options.verbose);
-    let printer = Printer { env: &env, names, options };
+    let printer = Printer { env: &env, names, options, hides_rows };
     let mut root = printer.node(&planned.plan)?;
     if let (Some(actual), Some(taken)) = (&mut root.actual, execution) {
         actual.total = taken.as_secs_f64() * 1e3;
@@ -100,6 +103,8 @@ struct Printer<'a> {
     env: &'a Arc<QueryEnv>,
     names: Names,
     options: &'a Options,
+    /// Policies or a barrier view do: which segments a condition rules out would tell their values.
+    hides_rows: bool,
 }
 
 impl Printer<'_> {
@@ -107,6 +112,12 @@ impl Printer<'_> {
     fn node(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<Node> {
         let node = if let Some(scan) = plan.downcast_ref::<ScanExec>() {
             return Ok(self.scan(plan, scan));
+        } else if let Some(spill) = plan.downcast_ref::<WrapExec<Spill>>()
+            && let Some((rows, bytes)) = spill.wrapping.of_parts()
+        {
+            let mut node = self.node(&spill.input)?;
+            node.actual = node.actual.map(|actual| Actual { rows: rows as u64, ..actual });
+            return Ok(node.detail("Disk Usage", format!("{}kB", bytes.div_ceil(1024))));
         } else if let Some(input) = passed_over(plan) {
             return self.node(input);
         } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
@@ -177,7 +188,7 @@ impl Printer<'_> {
         let own = node.estimate;
         node = self.measured(plan, node);
         node.estimate = Estimate { width: self.names.width(&plan.schema()), ..own };
-        let metrics = plan.metrics().filter(|_| self.options.analyze);
+        let metrics = plan.metrics().filter(|_| self.options.analyze && !self.hides_rows);
         for name in COUNTS {
             let count = metrics.as_ref().and_then(|metrics| metrics.sum_by_name(name));
             if let Some(count) = count.map(|value| value.as_usize()).filter(|count| *count > 0) {
@@ -272,7 +283,7 @@ impl Printer<'_> {
         }
         if let Some(apply) = plan.downcast_ref::<ApplyExec>() {
             let names = Names::new(apply.subquery(), self.options.verbose);
-            let inner = Printer { env: self.env, names, options: self.options };
+            let inner = Printer { names, ..*self };
             let mut subplan = inner.node(apply.subquery())?;
             subplan.role = "SubPlan";
             subplan.name = Some("SubPlan".into());
@@ -324,7 +335,7 @@ fn passed_over(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>>
         || plan.is::<SortPreservingMergeExec>()
         || matches!(
             plan.name(),
-            "CooperativeExec" | "CoalesceBatchesExec" | "InOrderExec" | "OnceExec" | "OutputRequirementExec"
+            "CooperativeExec" | "CoalesceBatchesExec" | "OutputRequirementExec" | wrap::NAME
         );
     passed.then(|| plan.children().first().copied()).flatten()
 }

@@ -23,7 +23,6 @@ mod grouping_sets;
 mod input_order;
 mod lateral;
 mod locking;
-mod nullable;
 mod order;
 mod sample;
 mod set;

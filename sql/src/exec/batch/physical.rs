@@ -1,12 +1,14 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
 use super::apply::ApplyNode;
+use super::doubt::physical_rules;
 use super::env::QueryEnv;
 use super::in_order::in_written_order;
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
 use super::scan::{lead_scans, most_rows};
 use super::sort::without_large_heaps;
+use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
 use super::up_to_error::up_to_errors;
 use crate::Result;
@@ -17,8 +19,8 @@ use crate::resources::threads::Priority;
 use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::SessionState;
 use datafusion::execution::context::QueryPlanner;
+use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{LogicalPlan, UserDefinedLogicalNode};
 use datafusion::physical_plan::ExecutionPlan;
@@ -58,9 +60,9 @@ impl Planned {
     }
 }
 
-/// DataFusion's planner with our operators.
-pub(crate) fn planner(inner: Option<SessionState>) -> Arc<dyn QueryPlanner + Send + Sync> {
-    Arc::new(Planner { inner })
+/// DataFusion's planner with our operators and rules.
+pub(crate) fn with_planner(state: SessionStateBuilder, inner: Option<SessionState>) -> SessionStateBuilder {
+    state.with_query_planner(Arc::new(Planner { inner })).with_physical_optimizer_rules(physical_rules())
 }
 
 #[derive(Debug)]
@@ -79,6 +81,7 @@ impl QueryPlanner for Planner {
             inner: self.inner.clone(),
         })]);
         without_second_tries(planner.create_physical_plan(logical, state).await?)
+            .and_then(with_spilling_joins)
     }
 }
 

@@ -242,8 +242,9 @@ impl ExecutionPlan for UnaryExec {
         vec![self.input.output_ordering().map(|order| OrderingRequirements::from(order.clone()))]
     }
 
+    /// Or a sort from above would be moved below, and change which rows come first here.
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![!matches!(*self.recipe.work, Work::Turns(_))]
+        vec![false]
     }
 
     fn required_input_distribution(&self) -> Vec<Distribution> {

@@ -271,7 +271,13 @@ impl Lowerer {
             args.push(DfExpr::Column(found.column.clone()));
             types.push(found.ty.oid);
         }
-        let function = row_function(compiled, types, e.ty, is_volatile(e), &self.env);
+        let volatile = is_volatile(e);
+        if volatile && !args.is_empty() {
+            // DataFusion takes any function of constant columns for constant, but none without arguments.
+            args.push(self.function(&Expr::constant(Datum::Bool(true), TypeRef::of(Oid::BOOL)), scope)?);
+            types.push(Oid::BOOL);
+        }
+        let function = row_function(compiled, types, e.ty, volatile, &self.env);
         Ok(Arc::new(function).call(args))
     }
 }

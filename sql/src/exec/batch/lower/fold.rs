@@ -3,17 +3,19 @@
 
 use super::Lowerer;
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind};
+use crate::ir::{Expr, ExprKind, SessionValue};
 use crate::registry::{Registry, Volatility};
 
 impl Lowerer {
-    /// Replaces a call or cast of constants; operands come before what uses them.
+    /// Replaces a call or cast of constants, and CURRENT_DATE and its like; operands come before what uses them.
     pub(super) fn fold(&self, e: &mut Expr) {
         let foldable = match &e.kind {
             ExprKind::Call { function, .. } => {
                 Registry::get().proc(*function).is_some_and(|p| p.volatility != Volatility::Volatile)
             }
             ExprKind::Cast { .. } | ExprKind::Array { .. } => true,
+            // An index may have been computed for another role, and has to be recognized by its expression.
+            ExprKind::Session(value) => !matches!(value, SessionValue::CurrentUser),
             _ => false,
         };
         let mut constant = foldable;

@@ -5,7 +5,6 @@ use super::expr::{is_volatile, ranges};
 use super::family::Families;
 use super::lateral::{inner_items, is_lateral, lateral_order};
 use super::locking::{Pins, column_type};
-use super::nullable::without_constants;
 use super::order::Sizes;
 use super::{Cte, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
@@ -203,12 +202,6 @@ impl Lowerer {
             JoinKind::Right => JoinType::Right,
             JoinKind::Full => JoinType::Full,
         };
-        if matches!(kind, JoinType::Left | JoinType::Full) {
-            right = without_constants(right)?;
-        }
-        if matches!(kind, JoinType::Right | JoinType::Full) {
-            left = without_constants(left)?;
-        }
         let builder = LogicalPlanBuilder::from(left);
         let lowered = guarded(&conjuncts).iter().map(|e| self.expr(e, &scope)).collect::<Result<Vec<_>>>()?;
         let builder = match (kind, lowered.is_empty()) {

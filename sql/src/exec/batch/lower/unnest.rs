@@ -228,7 +228,7 @@ impl Lowerer {
         let kept: Vec<DfExpr> = rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
         let value = &lowered.columns[0].name;
         let plan = LogicalPlanBuilder::from(rel.plan.clone())
-            .join_on(super::nullable::without_constants(lowered.plan)?, JoinType::Left, conditions)
+            .join_on(lowered.plan, JoinType::Left, conditions)
             .and_then(|joined| joined.project(kept.into_iter().chain([column(value)])))
             .and_then(LogicalPlanBuilder::build);
         rel.plan = plan.map_err(from_df)?;

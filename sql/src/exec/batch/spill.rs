@@ -1,0 +1,132 @@
+//! Hash joins whose table does not fit into memory. DataFusion's own fail.
+//!
+//! The side that is to become the table is gathered first (`table`). If there is room for it, the join runs as it was
+//! planned. If not, both sides go to temporary files by the hash of their keys, and are joined file by file (`parts`).
+
+mod parts;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use super::doubt::has_own_constants;
+use super::leaf::adapt_df;
+use super::wrap::{Plan, WrapExec, Wrapping};
+use datafusion::common::runtime::SpawnedTask;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{DataFusionError, Result as DfResult, internal_err};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+use datafusion::physical_plan::{
+    ChildrenPropertiesMode, ExecutionPlan, Partitioning, ReplaceChildrenOptions,
+};
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt, TryStreamExt, stream};
+use std::sync::{Arc, OnceLock};
+use table::Table;
+
+/// How often rows are split. Keys that are still too many then are mostly one and the same.
+const MOST_SPLITS: u64 = 3;
+
+/// Stands above a hash join, and gives its rows.
+#[derive(Default)]
+pub(super) struct Spill {
+    /// Those that its rows have been through.
+    splits: u64,
+    /// What gives the rows, for all partitions.
+    chosen: OnceLock<Shared<BoxFuture<'static, Result<Plan, Arc<DataFusionError>>>>>,
+    metrics: ExecutionPlanMetricsSet,
+}
+
+/// A plan whose hash joins go on with files when they lack memory.
+pub(super) fn with_spilling_joins(plan: Plan) -> DfResult<Plan> {
+    spilling(plan, 0)
+}
+
+fn spilling(plan: Plan, splits: u64) -> DfResult<Plan> {
+    let replaced = plan.transform_up(|node| {
+        let Some(join) =
+            node.downcast_ref::<HashJoinExec>().filter(|join| splits < MOST_SPLITS && can_split(join))
+        else {
+            return Ok(Transformed::no(node));
+        };
+        let sides = vec![Table::default().over(join.left().clone()), join.right().clone()];
+        let join = node.replace_children(sides, ReplaceChildrenOptions::new(ChildrenPropertiesMode::Keep))?;
+        Ok(Transformed::yes(Spill { splits, ..Spill::default() }.over(join)))
+    });
+    Ok(replaced?.data)
+}
+
+/// Parts give their rows in partitions that only a hash can restore. Nobody counts on their order (`doubt`).
+fn can_split(join: &HashJoinExec) -> bool {
+    let properties = join.properties();
+    !join.null_aware
+        && !matches!(properties.output_partitioning(), Partitioning::Range(_))
+        && !has_own_constants(properties)
+}
+
+impl Spill {
+    /// The rows that have come, and the bytes that were written, if the join has run in parts.
+    pub(super) fn of_parts(&self) -> Option<(usize, usize)> {
+        let metrics = self.metrics.clone_inner();
+        metrics.output_rows().zip(metrics.spilled_bytes())
+    }
+}
+
+impl Wrapping for Spill {
+    fn renewed(&self) -> Spill {
+        Spill { splits: self.splits, ..Spill::default() }
+    }
+
+    fn execute(
+        &self,
+        join: &Plan,
+        partition: usize,
+        context: Arc<TaskContext>,
+    ) -> DfResult<SendableRecordBatchStream> {
+        let chosen = self.chosen.get_or_init(|| {
+            let chosen = choose(join.clone(), self.splits, self.metrics.clone(), context.clone());
+            chosen.map(|plan| plan.map_err(Arc::new)).boxed().shared()
+        });
+        let rows = chosen
+            .clone()
+            .map(move |plan| plan.map_err(DataFusionError::Shared)?.execute(partition, context));
+        Ok(adapt_df(join.schema(), stream::once(rows).try_flatten()))
+    }
+}
+
+async fn choose(
+    plan: Plan,
+    splits: u64,
+    metrics: ExecutionPlanMetricsSet,
+    context: Arc<TaskContext>,
+) -> DfResult<Plan> {
+    let join = plan.downcast_ref::<HashJoinExec>();
+    let Some((join, table)) =
+        join.and_then(|join| Some((join, join.left().downcast_ref::<WrapExec<Table>>()?)))
+    else {
+        return internal_err!("a join has lost its table");
+    };
+    match table.wrapping.gather(&table.input, &context).await? {
+        None => Ok(plan),
+        Some(rows) => parts::joined(join, rows, splits, &metrics, &context).await,
+    }
+}
+
+/// Runs a piece of work for each partition: on threads of their own, or in their order if the query has only one.
+async fn each<T: Send + 'static>(
+    work: Vec<BoxFuture<'static, DfResult<T>>>,
+    context: &TaskContext,
+) -> DfResult<Vec<T>> {
+    if work.len() == 1 || context.session_config().target_partitions() == 1 {
+        let mut done = vec![];
+        for piece in work {
+            done.push(piece.await?);
+        }
+        return Ok(done);
+    }
+    let tasks = work.into_iter().map(SpawnedTask::spawn).map(|task| async {
+        task.join_unwind().await.map_err(|error| DataFusionError::ExecutionJoin(Box::new(error)))?
+    });
+    futures::future::try_join_all(tasks.collect::<Vec<_>>()).await
+}
