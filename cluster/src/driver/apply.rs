@@ -22,6 +22,14 @@ pub(super) struct Committed<W> {
     begins_lead: bool,
 }
 
+impl<W> Committed<W> {
+    /// The next entry has to find a change of the range in the engine. And a turn that a full disk stops is repeated, while
+    /// the next checkpoint removes the files of a load that has succeeded.
+    fn ends_turn(&self) -> bool {
+        self.change.is_some() || self.batch.is_load()
+    }
+}
+
 /// What an entry makes of its range, besides writing its batch.
 enum Change {
     Split(Halves),
@@ -29,10 +37,9 @@ enum Change {
 }
 
 impl<W> Driver<W> {
-    /// Applies what is committed, up to an entry that changes its range: the next one has to find that in the engine. When
-    /// the engine's device is full nothing has happened and the call may be repeated.
+    /// Applies what is committed, up to an entry that ends a turn. When the engine's device is full the call may be repeated.
     pub(super) fn apply(&mut self) -> Result<()> {
-        while self.work.turn.last().is_none_or(|last| last.change.is_none())
+        while !self.work.turn.last().is_some_and(Committed::ends_turn)
             && let Some((range, entry)) = self.work.commits.pop_front()
         {
             let committed = self.committed(range, &entry)?;

@@ -10,6 +10,7 @@
 //! 3. An answer comes after the handler has heard of the batch, and a lease begins above every
 //!    timestamp given out before.
 //! 4. Ranges that were answered for stay, and all together tile the keys.
+//! 5. Nothing follows a load in its turn: a full disk there would have it repeated when its files may be gone.
 //!
 //! `PHANTOM_SEEDS=500 cargo test --release --workspace --test sim -- --nocapture` prints a line a
 //! seed; `PHANTOM_SEED=n` runs one. `PHANTOM_CASES` sets how many crash points are tried at least, each in a

@@ -97,11 +97,16 @@ impl fmt::Display for Report {
 
 /// Notes what the driver says upwards.
 #[derive(Default)]
-struct Handler(Mutex<BTreeSet<(RangeId, u64)>>);
+struct Handler {
+    heard: Mutex<BTreeSet<(RangeId, u64)>>,
+    /// Of each batch of this step, whether it has loaded files.
+    loads: Mutex<Vec<bool>>,
+}
 
 impl RangeHandler for Handler {
-    fn applied(&self, range: RangeId, index: u64, _: &WriteBatch) {
-        self.0.lock().insert((range, index));
+    fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
+        self.heard.lock().insert((range, index));
+        self.loads.lock().push(batch.is_load());
     }
 }
 
@@ -284,7 +289,11 @@ impl World {
             life.driver.step(Event::RaiseTsoLimit);
         }
         for _ in 0..steps {
+            life.handler.loads.lock().clear();
             let step = life.driver.advance();
+            if life.handler.loads.lock().iter().rev().skip(1).any(|is_load| *is_load) {
+                return Err("a turn went on behind a load".to_owned());
+            }
             self.take_answers(&mut life)?;
             match step {
                 Ok(Step::Idle) => break,
@@ -330,7 +339,7 @@ impl World {
                 }
                 Err(error) if id == SPLIT && error != ProposeError::Unknown => self.trace(&[range.0]),
                 Ok(applied) => {
-                    let heard = life.handler.0.lock().contains(&(range, applied.index));
+                    let heard = life.handler.heard.lock().contains(&(range, applied.index));
                     if !heard && self.planted.is_none() {
                         return Err(format!("command {id} answered before the handler heard of it"));
                     }
