@@ -12,7 +12,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
-use crate::parse::keys::unmarked;
+use crate::parse::keys::{index_option, unmarked};
 use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
@@ -57,7 +57,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         unique: create.unique,
         predicate,
         nulls_not_distinct: create.nulls_distinct == Some(false),
-        options: create.with.iter().map(|given| option(method, given)).collect::<Result<_>>()?,
+        options: checked_options(method, create.with.iter().map(option).collect::<Result<_>>()?)?,
         ..index
     };
     match online::suits(cx, &table, &index, create.concurrently).await? {
@@ -107,18 +107,27 @@ fn refuse_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
     }
 }
 
-fn option(method: AccessMethod, expr: &Expr) -> Result<(String, String)> {
+fn option(expr: &Expr) -> Result<(String, String)> {
     if let Expr::BinaryOp { left, op: sqlparser::ast::BinaryOperator::Eq, right } = expr {
-        let name = left.to_string();
-        check_option(method, &name)?;
         let value = match &**right {
             Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(text), .. }) => text.clone(),
             other => other.to_string(),
         };
-        refuse_beyond(method, &name, &value)?;
-        return Ok((name, value));
+        return Ok((left.to_string(), value));
     }
     Err(SqlError::not_built(format!("index option {expr}")))
+}
+
+fn checked_options(method: AccessMethod, options: Vec<(String, String)>) -> Result<Vec<(String, String)>> {
+    for (at, (name, value)) in options.iter().enumerate() {
+        check_option(method, name)?;
+        if options[..at].iter().any(|(earlier, _)| earlier == name) {
+            let message = format!("parameter \"{name}\" specified more than once");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+        refuse_beyond(method, name, value)?;
+    }
+    Ok(options)
 }
 
 /// `fillfactor` and its like steer PostgreSQL's indexes: they are kept and shown.
@@ -411,7 +420,14 @@ fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn
 
 /// Numbers of INCLUDE columns.
 pub(super) fn included(table: &TableDescriptor, names: &[Ident]) -> Result<Vec<i16>> {
-    names.iter().map(|name| column_number(table, &fold(name))).collect()
+    let columns = names.iter().filter(|name| index_option(name).is_none());
+    columns.map(|name| column_number(table, &fold(name))).collect()
+}
+
+/// The options of a key's index, which are read as a part of its INCLUDE.
+pub(super) fn key_options(method: AccessMethod, included: &[Ident]) -> Result<Vec<(String, String)>> {
+    let options = included.iter().filter_map(index_option);
+    checked_options(method, options.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
 /// The number of a column by name.

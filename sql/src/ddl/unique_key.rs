@@ -4,7 +4,7 @@ use super::dependency::Object;
 use super::index::{self, NewIndex, current, generated_name, included, partitioned};
 use super::names::fold;
 use super::{change, constraint, drop, foreign_key, rewrite, table as tables};
-use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -23,6 +23,7 @@ pub(super) async fn add_primary(
         deferral: foreign_key::deferral(key.characteristics.as_ref())?,
         columns: key_columns(&table, &key.columns, "primary key")?,
         include: included(&table, &key.include)?,
+        options: index::key_options(AccessMethod::Btree, &key.include)?,
         primary: true,
         ..Default::default()
     };
@@ -40,6 +41,7 @@ pub(super) async fn add_unique(
         deferral: foreign_key::deferral(key.characteristics.as_ref())?,
         columns: key_columns(&table, &key.columns, "unique")?,
         include: included(&table, &key.include)?,
+        options: index::key_options(AccessMethod::Btree, &key.include)?,
         nulls_not_distinct: matches!(key.nulls_distinct, NullsDistinctOption::NotDistinct),
         ..Default::default()
     };

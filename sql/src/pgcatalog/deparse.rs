@@ -136,6 +136,7 @@ fn excluded(names: &Names<'_>, table: &TableDescriptor, index: &IndexDescriptor,
     if !index.include.is_empty() {
         text += &format!(" INCLUDE {}", columns(table, index.include.iter().copied()));
     }
+    text += &options(index);
     if let Some(predicate) = &index.predicate {
         text += &format!(" WHERE ({})", expression::shown(names, table, Kind::Condition, predicate, style));
     }
@@ -191,17 +192,22 @@ pub(crate) fn index(
     if index.nulls_not_distinct {
         text += " NULLS NOT DISTINCT";
     }
-    if !index.options.is_empty() {
-        let option = |(name, value): &(String, String)| match quote_identifier(value) == *value {
-            true => format!("{name}={value}"),
-            false => format!("{name}={}", quote_standard(value)),
-        };
-        text += &format!(" WITH ({})", index.options.iter().map(option).collect::<Vec<_>>().join(", "));
-    }
+    text += &options(index);
     if let Some(predicate) = &index.predicate {
         text += &format!(" WHERE {}", expression::shown(names, table, Kind::Condition, predicate, style));
     }
     text
+}
+
+fn options(index: &IndexDescriptor) -> String {
+    let option = |(name, value): &(String, String)| match quote_identifier(value) == *value {
+        true => format!("{name}={value}"),
+        false => format!("{name}={}", quote_standard(value)),
+    };
+    match &index.options[..] {
+        [] => String::new(),
+        options => format!(" WITH ({})", options.iter().map(option).collect::<Vec<_>>().join(", ")),
+    }
 }
 
 fn index_column(names: &Names<'_>, table: &TableDescriptor, column: &IndexColumn, style: Style) -> String {

@@ -5,10 +5,11 @@
 //! | `create index on only t` | `create index on ⟨only⟩.t` |
 //! | `references t on delete set null (a, b)` | `references ⟨a⟩.⟨b⟩.t on delete set null` |
 //! | `a int constraint c unique nulls not distinct` | `a int constraint ⟨c⟩ unique` |
+//! | `unique (a) include (b) with (fillfactor = 70)` | `unique (a) include (b, ⟨fillfactor=70⟩)` |
 
 use super::errors::syntax;
 use super::lexer::offset_of;
-use super::rewrite::{is_paren, mark, mark_of, word_at};
+use super::rewrite::{is_paren, keyword, mark, mark_of, word_at};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::keywords::Keyword;
@@ -27,6 +28,11 @@ pub fn unique_name(name: Option<&Ident>) -> (Option<Ident>, bool) {
         Some(own) => ((!own.is_empty()).then(|| Ident::with_quote('"', own)), true),
         None => (name.cloned(), false),
     }
+}
+
+/// The name and value of an option of a key's index, when a name in its INCLUDE is the mark of one.
+pub fn index_option(included: &Ident) -> Option<(&str, &str)> {
+    mark_of(included)?.split_once('=')
 }
 
 pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<()> {
@@ -56,6 +62,16 @@ pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> R
                 drop(tokens.drain(at + 1..at + 3))
             }
             ("unique", "nulls", "not", "distinct") if !is_paren(tokens, at + 4) => mark_unique(tokens, at),
+            ("with", ..) if is_paren(tokens, at + 1) && !makes_index => match before_options(tokens, at) {
+                "key" | "unique" if !is_closed(tokens, at) => {
+                    return Err(SqlError::not_built("WITH behind the key of a single column")
+                        .with_hint("Write the key as a constraint of the table."));
+                }
+                "key" | "unique" | "distinct" | "include" | "exclude" if is_closed(tokens, at) => {
+                    move_options(tokens, at).map_err(|fault| syntax(text, tokens.get(fault), end))?;
+                }
+                _ => {}
+            },
             _ => {}
         }
         at += 1;
@@ -80,6 +96,69 @@ fn move_columns(tokens: &mut Vec<TokenWithSpan>, open: usize) -> Result<(), usiz
     }
     tokens.drain(open..=open + 2 * names.len());
     put_before(tokens, references + 1, &names);
+    Ok(())
+}
+
+fn is_closed(tokens: &[TokenWithSpan], at: usize) -> bool {
+    at > 0 && tokens[at - 1].token == Token::RParen
+}
+
+/// The word that says what the list before a WITH is; without a list, the word before the WITH.
+fn before_options(tokens: &[TokenWithSpan], with: usize) -> &str {
+    let mut depth = 0;
+    let start = (0..with).rev().find(|at| {
+        depth += i32::from(tokens[*at].token == Token::RParen) - i32::from(is_paren(tokens, *at));
+        depth <= 0
+    });
+    let Some(start) = start else { return "" };
+    let word = |back: usize| start.checked_sub(back).map_or("", |at| word_at(tokens, at));
+    let word_place = if is_paren(tokens, start) { start.saturating_sub(1) } else { start };
+    let leading = word_place.checked_sub(1).map(|at| &tokens[at].token);
+    // Each of the words may also be the name of a table or a view.
+    match (is_paren(tokens, start), word(3), word(2), word(1)) {
+        _ if leading == Some(&Token::Period) => "",
+        (false, .., "primary") => word(0),
+        (false, ..) if word(0) == "unique" => "unique",
+        (true, "exclude", "using", _) => "exclude",
+        (true, _, "primary", "key") | (true, .., "unique" | "distinct") => word(1),
+        (true, .., "include") if leading == Some(&Token::RParen) => "include",
+        (true, _, "add", "exclude") | (true, "constraint", _, "exclude") => "exclude",
+        (true, .., "exclude") if matches!(leading, Some(Token::Comma | Token::LParen)) => "exclude",
+        _ => "",
+    }
+}
+
+/// The error is the place of a token that does not belong in a list of options.
+fn move_options(tokens: &mut Vec<TokenWithSpan>, with: usize) -> Result<(), usize> {
+    let span = tokens[with].span;
+    let plain = |token| TokenWithSpan::new(token, span);
+    let token = |at: usize| tokens.get(at).map(|found| &found.token);
+    let (mut marks, mut at) = (vec![], with + 2);
+    loop {
+        let Some(Token::Word(name)) = token(at) else { return Err(at) };
+        let (value, next) = match (token(at + 1), token(at + 2)) {
+            (Some(Token::Eq), Some(Token::Number(value, _) | Token::SingleQuotedString(value))) => {
+                (&**value, at + 3)
+            }
+            (Some(Token::Eq), Some(Token::Word(value))) => (&*value.value, at + 3),
+            (Some(Token::Eq), _) => return Err(at + 2),
+            _ => ("true", at + 1),
+        };
+        marks.extend([plain(Token::Comma), mark(&format!("{}={value}", name.value), span)]);
+        at = next + 1;
+        match token(next) {
+            Some(Token::Comma) => {}
+            Some(Token::RParen) => break,
+            _ => return Err(next),
+        }
+    }
+    if before_options(tokens, with) != "include" {
+        marks.splice(
+            ..1,
+            [plain(Token::RParen), keyword("include", Keyword::INCLUDE, span), plain(Token::LParen)],
+        );
+    }
+    tokens.splice(with - 1..at - 1, marks);
     Ok(())
 }
 
