@@ -5,7 +5,7 @@
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
-//! - `mention`: the places of literals and type names in definitions.
+//! - `mention`: the places of literals and of names in definitions.
 //! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
 //!   `language`: the order of texts.
@@ -72,7 +72,7 @@ pub(crate) use collation::{collated, no_collation, output_type};
 pub(crate) use group::keys_relied_on;
 pub(crate) use implied::{conjuncts_of, is_implied};
 pub(crate) use language::{with_language, without_collation};
-pub(crate) use mention::{Mentions, TextKind, mentions};
+pub(crate) use mention::{Mentions, TextKind, kept_mentions, mentions};
 pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
 pub(crate) use procedure::bind_call;
@@ -468,14 +468,14 @@ pub(crate) fn bind_assignment(
     can.then(|| binder.assign(value, to, None)).transpose()
 }
 
-/// Binds the WHEN of a trigger: `old` is range 0, `new` range 1.
+/// Binds the WHEN of a trigger to be shown or searched, with its calls as written: `old` is range 0, `new` range 1.
 pub(crate) fn bind_trigger_condition(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
     text: &str,
 ) -> Result<Expr> {
-    let query =
-        parse::with_expression(text, |tree| trigger_condition(catalog, table, text, tree, Oid::NONE))?;
+    let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, Naming::Shown);
+    let query = parse::with_expression(text, bind)?;
     let only = query.targets.into_iter().next();
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a condition went away"))
 }
@@ -488,11 +488,23 @@ pub(crate) fn trigger_condition(
     tree: &ast::Expr,
     role: Oid,
 ) -> Result<Query> {
+    over_change(catalog, table, text, tree, role, Naming::Kept(&[]))
+}
+
+fn over_change(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    text: &str,
+    tree: &ast::Expr,
+    role: Oid,
+    names: Naming<'static>,
+) -> Result<Query> {
     let session = SessionInfo { role, ..SessionInfo::neutral() };
     let search_path = [table.schema, Oid::PUBLIC];
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &search_path, &session, &mut params, text);
-    binder.names = Naming::Kept(&[]);
+    binder.as_written = matches!(names, Naming::Shown);
+    binder.names = names;
     binder.push_level();
     let descriptor = Arc::new(Descriptor::Table(table.clone()));
     binder.add_table(&descriptor, "old".to_owned(), false)?;

@@ -235,7 +235,7 @@ impl Binder<'_> {
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
             let value = self.cast(expr, self.base_type(target))?;
-            return Ok(self.in_domain(value, target));
+            return Ok(checked(value, target.oid, true));
         }
         if let Some(interval) = self.interval_literal(&expr, target)? {
             return Ok(interval);
@@ -291,9 +291,7 @@ impl Binder<'_> {
         if self.catalog.domain(domain.oid).is_none() {
             return value;
         }
-        let (ty, at) = (value.ty, value.at);
-        let kind = CastKind::Domain(domain.oid);
-        Expr::new(ExprKind::Cast { kind, arg: Box::new(value), explicit: false }, ty).with_at(at)
+        checked(value, domain.oid, false)
     }
 
     /// The common type of several expressions, as for UNION, CASE, ARRAY, VALUES.
@@ -388,4 +386,10 @@ pub(super) fn place(error: SqlError, at: Offset) -> SqlError {
         Some(at) => error.at(at),
         None => error,
     }
+}
+
+/// A value that has to meet the conditions of a domain.
+fn checked(value: Expr, domain: Oid, explicit: bool) -> Expr {
+    let (ty, at, kind) = (value.ty, value.at, CastKind::Domain(domain));
+    Expr::new(ExprKind::Cast { kind, arg: Box::new(value), explicit }, ty).with_at(at)
 }

@@ -1,5 +1,5 @@
-//! Where the text of a definition has literals and names of types, and what they are bound as. `ddl::respell` writes
-//! them anew.
+//! Where the text of a definition has literals and names of types and functions, and what they are bound as.
+//! `ddl::respell` writes them anew.
 
 use super::scope::Clause;
 use super::stored::Naming;
@@ -27,12 +27,35 @@ pub(crate) enum TextKind<'a> {
     Query(&'a StoredQuery),
 }
 
+impl<'a> TextKind<'a> {
+    /// The table whose columns the text may name.
+    fn table(self) -> Option<&'a TableDescriptor> {
+        match self {
+            TextKind::Value(table, _) => table,
+            TextKind::Policy(table, _) | TextKind::Trigger(table) => Some(table),
+            TextKind::Query(_) => None,
+        }
+    }
+}
+
 /// Places are byte offsets; one that is bound several times is there several times.
 #[derive(Default)]
 pub(crate) struct Mentions {
     /// Where each begins, and its type.
     pub(crate) literals: Vec<(usize, Oid)>,
     pub(crate) types: Vec<(Range<usize>, Oid)>,
+    /// Those of the user, by where their names begin.
+    pub(crate) functions: Vec<(usize, Oid)>,
+    /// Whether the text binds.
+    pub(crate) is_whole: bool,
+}
+
+/// What a kept text mentions, as it is understood when it is used.
+pub(crate) fn kept_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
+    let path: Vec<Oid> = kind.table().map(|table| table.schema).into_iter().chain([Oid::PUBLIC]).collect();
+    // Nothing is run, and no name may be missed for lack of rights.
+    let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..SessionInfo::neutral() };
+    mentions(catalog, &session, &path, text, kind)
 }
 
 /// What a text itself mentions, without the views and functions that it uses. Of one that does not bind: what is found
@@ -49,9 +72,9 @@ pub(crate) fn mentions(
         let mut binder = Binder::new(catalog, path, session, &mut params, text);
         binder.names = Naming::Traced(kind, RefCell::default());
         // The fault is told to whoever uses the text.
-        let _ = bind(&mut binder);
+        let is_whole = bind(&mut binder).is_ok();
         match binder.names {
-            Naming::Traced(_, found) => Ok(found.into_inner()),
+            Naming::Traced(_, found) => Ok(Mentions { is_whole, ..found.into_inner() }),
             _ => Ok(Mentions::default()),
         }
     };

@@ -29,7 +29,7 @@ pub(super) enum Naming<'a> {
     Kept(&'a [StoredRelation]),
     /// The same, to be shown: its calls stay calls.
     Shown,
-    /// As `Stored` or `Kept`, and the places of literals and types are written down.
+    /// As `Stored` or `Kept`, and the places of literals, types and functions are written down.
     Traced(TextKind<'a>, RefCell<Mentions>),
 }
 
@@ -217,8 +217,10 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn note_function(&self, at: Offset, oid: Oid) {
-        if let (Naming::Noted(noted), Some(at)) = (&self.names, at) {
-            noted.borrow_mut().functions.push((at, oid));
+        match (&self.names, at) {
+            (Naming::Noted(noted), Some(at)) => noted.borrow_mut().functions.push((at, oid)),
+            (Naming::Traced(_, found), Some(at)) => found.borrow_mut().functions.push((at, oid)),
+            _ => {}
         }
     }
 

@@ -12,14 +12,13 @@ mod texts;
 
 pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use texts::is_named_in_expressions;
-use texts::{of_cast, of_collation, of_extension, of_texts};
+use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
 
 use super::partition::is_in_key;
 use super::stored::StoredText;
 use crate::Oid;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, UserCast, UserCastMethod,
-    kept_function,
 };
 use crate::oid::derived;
 use crate::pgcatalog::class_of;
@@ -198,6 +197,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
             }
             Some(Descriptor::Composite(_)) => {
                 of_type(catalog, derived::row_type(oid), &mut add);
+                of_type_name(catalog, oid, derived::row_type(oid), &mut add);
                 let typed = tables(catalog).filter(|table| table.of_type == oid);
                 typed.for_each(|table| add(Object::Whole(table.oid), Bond::Use));
             }
@@ -212,6 +212,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
             }
             Some(Descriptor::Type(_)) => {
                 of_type(catalog, oid, &mut add);
+                of_type_name(catalog, oid, oid, &mut add);
                 if let Some(row) = RangeRow::of_user(oid) {
                     // Neither is without the other.
                     add(Object::Whole(if oid == row.range { row.multirange } else { row.range }), Bond::Part);
@@ -329,6 +330,11 @@ fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
                 add(Object::Policy(table.oid, policy.oid), Bond::Use);
             }
         }
+        for trigger in &table.triggers {
+            if trigger.constraint.as_ref().is_some_and(|constraint| constraint.referenced == Some(oid)) {
+                add(Object::Trigger(table.oid, trigger.oid), Bond::Part);
+            }
+        }
     }
 }
 
@@ -417,8 +423,7 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
         .objects()
         .filter(|object| is_made_of(object))
         .for_each(|user| add(Object::Whole(user.oid()), Bond::Use));
-    let name = kept_function(oid);
-    of_texts(catalog, &|text, _| text.contains(&name), add);
+    of_call(catalog, oid, add);
 }
 
 fn of_column(

@@ -2,7 +2,7 @@
 
 use super::binding::with_binder;
 use super::names::{self, find, fold, no_relation, table};
-use super::respell::with_fixed_times;
+use super::respell::with_fixed_meaning;
 use super::stored::named_by_oid;
 use super::{change, index, role};
 use crate::bind::{TextKind, bind_policy, names_in_policy};
@@ -91,7 +91,7 @@ fn kept_condition(
     let text = expr.to_string();
     let names = with_binder(cx, |bind_cx| names_in_policy(bind_cx, table, &text))?;
     let text = named_by_oid(text, names.functions);
-    Ok((with_fixed_times(cx, text, TextKind::Policy(table, &names.relations)), names.relations))
+    Ok((with_fixed_meaning(cx, text, TextKind::Policy(table, &names.relations)), names.relations))
 }
 
 fn missing(name: &str, table: &str) -> SqlError {

@@ -1,15 +1,14 @@
 //! Texts of definitions follow a new name of a type, of its schema or of an enum's label. They are bound in the catalog
 //! as it was, and what meant the renamed thing there is written anew.
 
-use super::respell::Edits;
+use super::respell::{Edits, full_name};
 use crate::bind::{TextKind, mentions};
 use crate::catalog::store::encode;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, Partition, PartitionBound, RangeEdge, StoredQuery, TableDescriptor,
-    TypeDefinition, TypeDescriptor, domain_row, schema_name,
+    TypeDefinition, TypeDescriptor, domain_row,
 };
 use crate::info::SessionInfo;
-use crate::quote::quote_identifier;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;
@@ -75,6 +74,9 @@ impl Renaming<'_> {
             Descriptor::Table(table) => self.table(table),
             Descriptor::View(view) => {
                 self.query(&mut view.query, home);
+                let as_table = view.as_table();
+                let conditions = view.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
+                self.texts(conditions, home, TextKind::Trigger(&as_table));
                 for column in &mut view.columns {
                     self.texts(&mut column.default, home, TextKind::Value(None, Some(column.ty)));
                 }
@@ -158,7 +160,7 @@ impl Renaming<'_> {
 
     /// `home`: the schema of the object that keeps the text.
     fn edits(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Edits {
-        // The search path of a default is not kept. A name in it most likely means its column's type.
+        // Older builds kept a name without its schema. In a default it most likely means its column's type.
         let of_column = match kind {
             TextKind::Value(_, Some(ty)) => self.before.type_by_oid(ty.oid).map(|ty| ty.schema),
             _ => None,
@@ -202,11 +204,4 @@ fn relabel(value: &mut Datum, label: Oid, to: &str) -> usize {
         Datum::Record(record) => Arc::make_mut(record).fields.iter_mut().map(|(_, field)| inner(field)).sum(),
         _ => 0,
     }
-}
-
-/// With its schema: no other type takes its place then.
-fn full_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
-    let ty = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
-    let schema = schema_name(catalog, ty.schema()?);
-    Some(format!("{}.{}", quote_identifier(&schema), quote_identifier(ty.name())))
 }

@@ -1,12 +1,12 @@
-//! Other spellings in the text of a definition, so that it goes on meaning what it meant. Here its dates and times are
+//! Other spellings in the text of a definition, so that it goes on meaning what it meant. Here its dates, times and types are
 //! made the same to every session; `renamed_type` makes it follow new names.
 
 use crate::Oid;
 use crate::bind::{Mentions, TextKind, mentions};
-use crate::catalog::StoredQuery;
+use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, schema_name};
 use crate::exec::access::ExecContext;
 use crate::parse::lexer::{end_of, offset_of, tokens};
-use crate::quote::quote_literal;
+use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
 use crate::types::format::OutputFormat;
 use crate::types::{Io, TypeRef};
@@ -59,21 +59,43 @@ impl Edits {
     }
 }
 
-/// The text with dates and times that depend neither on a session's settings nor on the moment.
-pub(super) fn with_fixed_times(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
-    fixed_times(cx, &text, kind).apply(&mut text);
+/// An expression whose dates, times and types depend neither on a session's settings nor on the moment.
+pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
+    let catalog = cx.txn.catalog().snapshot();
+    let found = mentions(catalog, cx.info, &cx.info.search_path, &text, kind);
+    let types = found.types.iter().filter_map(|(place, ty)| Some((place.clone(), kept_name(catalog, *ty)?)));
+    Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types)).apply(&mut text);
     text
 }
 
-pub(super) fn fixed_times(cx: &ExecContext<'_>, text: &str, kind: TextKind<'_>) -> Edits {
-    if !text.contains(['\'', '$']) {
-        return Edits::default();
+/// The same for the query of a view, which knows its types by OID.
+pub(super) fn fix_times(cx: &ExecContext<'_>, query: &mut StoredQuery) {
+    if query.text.contains(['\'', '$']) {
+        let (catalog, kind) = (cx.txn.catalog().snapshot(), TextKind::Query(query));
+        let found = mentions(catalog, cx.info, &cx.info.search_path, &query.text, kind);
+        times_of(cx, &query.text, &found).apply_to_query(query);
     }
-    let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, text, kind);
+}
+
+/// The name of one of the types whose new names texts follow (`renamed_type`). A temporary schema has none that lasts.
+fn kept_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
+    let found = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
+    let is_followed = matches!(&**found, Descriptor::Type(_) | Descriptor::Composite(_));
+    (is_followed && !catalog.is_temporary(found.schema()?)).then(|| full_name(catalog, ty))?
+}
+
+/// With its schema: no other type takes its place then.
+pub(super) fn full_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
+    let ty = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
+    let schema = schema_name(catalog, ty.schema()?);
+    Some(format!("{}.{}", quote_identifier(&schema), quote_identifier(ty.name())))
+}
+
+fn times_of(cx: &ExecContext<'_>, text: &str, found: &Mentions) -> Edits {
     let reader = Io { now: Some(cx.info.transaction_start), ..Io::new(&cx.info.format) };
     // With the session's offset, the text keeps its day and hour if its column loses the time zone.
     let iso = OutputFormat { time_zone: cx.info.format.time_zone.clone(), ..OutputFormat::default() };
-    Edits::of_literals(text, &found, |ty, old| {
+    Edits::of_literals(text, found, |ty, old| {
         let value = has_times(ty).then(|| reader.input(TypeRef::of(ty), old))?.ok()?;
         Io::new(&iso).to_text(ty, &value)
     })

@@ -2,9 +2,9 @@
 //! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
 
 use super::binding::{Place, bind_default, check_place, with_binder};
-use super::respell::with_fixed_times;
+use super::respell::with_fixed_meaning;
 use crate::bind::{
-    Names, TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called,
+    Names, TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called, mentions,
 };
 use crate::catalog::{CatalogSnapshot, NEXTVAL, TableDescriptor, kept_function};
 use crate::exec::access::ExecContext;
@@ -166,10 +166,10 @@ fn identifier_end(text: &str, at: usize) -> usize {
     at + length
 }
 
-/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID, dates and
-/// times are fixed.
+/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID and types
+/// with their schemas, dates and times are fixed.
 pub(super) fn kept_text(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
-    with_fixed_times(cx, with_kept_calls(cx, text, table), TextKind::Value(table, None))
+    with_fixed_meaning(cx, with_kept_calls(cx, text, table), TextKind::Value(table, None))
 }
 
 /// As `kept_text`, of an expression that is assigned to a type.
@@ -179,7 +179,14 @@ pub(super) fn kept_value(
     table: Option<&TableDescriptor>,
     ty: TypeRef,
 ) -> String {
-    with_fixed_times(cx, with_kept_calls(cx, text, table), TextKind::Value(table, Some(ty)))
+    with_fixed_meaning(cx, with_kept_calls(cx, text, table), TextKind::Value(table, Some(ty)))
+}
+
+/// As `kept_text`, of the WHEN of a trigger.
+pub(super) fn kept_condition(cx: &ExecContext<'_>, text: String, table: &TableDescriptor) -> String {
+    let kind = TextKind::Trigger(table);
+    let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, &text, kind);
+    with_fixed_meaning(cx, named_by_oid(text, found.functions), kind)
 }
 
 fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
@@ -203,7 +210,7 @@ pub(super) fn granted_text(
         let object = privilege::Object::function(function);
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
     }
-    let text = with_fixed_times(cx, named_by_oid(text, called), TextKind::Value(table, None));
+    let text = with_fixed_meaning(cx, named_by_oid(text, called), TextKind::Value(table, None));
     // Binding asks for the right to what their bodies call.
     match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),

@@ -4,15 +4,15 @@ pub(super) mod cloned;
 mod relation;
 
 use super::names::{self, display, fold};
-use super::respell::with_fixed_times;
+use super::stored::kept_condition;
 use super::{change, function};
-use crate::catalog::{TableDescriptor, Trigger, TriggerConstraint};
+use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
 use crate::ir::{ExprKind, FromIndex};
 use crate::parse::definition::CreateTrigger;
 use crate::plan::trigger_condition;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState, bind, privilege};
+use crate::{Oid, Result, SqlError, SqlState, bind, parse, privilege};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -54,10 +54,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         each_row: create.each_row,
         events: create.events.clone(),
         columns,
-        condition: create
-            .condition
-            .as_ref()
-            .map(|when| with_fixed_times(cx, when.to_string(), bind::TextKind::Trigger(&table))),
+        condition: create.condition.as_ref().map(|when| kept_condition(cx, when.to_string(), &table)),
         args: create.args.clone(),
         disabled: false,
         constraint,
@@ -67,8 +64,14 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         comment: None,
         parent: Oid::NONE,
     };
-    if let Some(condition) = &create.condition {
-        check_condition(&trigger, &table, condition, cx)?;
+    if let Some((kept, written)) = trigger.condition.as_ref().zip(create.condition.as_ref()) {
+        let catalog = cx.txn.catalog().snapshot();
+        let check = |condition: &Expr| check_condition(&trigger, &table, condition, catalog, role);
+        // Only what was written has places in the statement.
+        parse::with_expression(kept, check).map_err(|fault| match check(written) {
+            Err(placed) if placed.code() == fault.code() => placed,
+            _ => fault.unplaced(),
+        })?;
     }
     cloned::refuse_new(&table, &trigger, create.or_replace)?;
     let oid = table.oid;
@@ -144,9 +147,10 @@ fn check_condition(
     trigger: &Trigger,
     table: &TableDescriptor,
     condition: &Expr,
-    cx: &ExecContext<'_>,
+    catalog: &CatalogSnapshot,
+    role: Oid,
 ) -> Result<()> {
-    let query = bind::trigger_condition(cx.txn.catalog().snapshot(), table, "", condition, cx.info.role)?;
+    let query = bind::trigger_condition(catalog, table, "", condition, role)?;
     let mut fault = None;
     for target in &query.targets {
         target.expr.walk(&mut |e| {
@@ -183,7 +187,7 @@ fn check_condition(
         None if query
             .targets
             .iter()
-            .any(|target| crate::bind::body::needs_session(cx.txn.catalog().snapshot(), &target.expr)) =>
+            .any(|target| crate::bind::body::needs_session(catalog, &target.expr)) =>
         {
             Err(SqlError::not_built("a function that runs statements in the condition of a trigger"))
         }

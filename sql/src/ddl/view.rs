@@ -3,7 +3,7 @@
 use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, respell, stored, temporary};
-use crate::bind::{Layer, Names, TextKind, bind_stored, bind_unread, output_type};
+use crate::bind::{Layer, Names, bind_stored, bind_unread, output_type};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
@@ -123,7 +123,7 @@ pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, S
 
 fn kept(cx: &ExecContext<'_>, (query, mut stored): (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {
     query.targets.iter().try_for_each(|target| require_usage(cx, target.expr.ty.oid))?;
-    respell::fixed_times(cx, &stored.text, TextKind::Query(&stored)).apply_to_query(&mut stored);
+    respell::fix_times(cx, &mut stored);
     Ok((query, stored))
 }
 

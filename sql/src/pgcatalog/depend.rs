@@ -11,12 +11,12 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
-use crate::bind::keys_relied_on;
+use crate::bind::{TextKind, kept_mentions, keys_relied_on};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Column, Descriptor, ExtensionDescriptor, TableDescriptor, TypeDefinition, UserCastMethod, ViewDescriptor,
-    functions_kept, virtual_table,
+    Column, Descriptor, ExtensionDescriptor, TableDescriptor, Trigger, TypeDefinition, UserCastMethod,
+    ViewDescriptor, domain_row, functions_kept, virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -107,6 +107,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     for view in with_rules(cx) {
         of_view(cx, &view, &mut rows);
         of_defaults(view.oid, &view.columns, &mut rows);
+        view.triggers.iter().for_each(|trigger| of_trigger(view.oid, trigger, &mut rows));
     }
     Ok(rows)
 }
@@ -159,10 +160,18 @@ fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
         rows.extend(trigger.constraint.map(|constraint| row(own, (PG_CONSTRAINT, constraint.oid, 0), 'i')));
     }
     for trigger in &table.triggers {
-        let own = (PG_TRIGGER, trigger.oid, 0);
-        rows.extend([row(own, column(0), 'a'), row(own, (PG_PROC, trigger.function, 0), 'n')]);
-        rows.extend(part_of(own, trigger.parent));
+        of_trigger(table.oid, trigger, rows);
+        rows.extend(part_of((PG_TRIGGER, trigger.oid, 0), trigger.parent));
     }
+}
+
+/// A trigger belongs to its relation and to the one in its FROM, and needs the functions that it calls.
+fn of_trigger(relation: Oid, trigger: &Trigger, rows: &mut Vec<Row>) {
+    let own = (PG_TRIGGER, trigger.oid, 0);
+    let other = trigger.constraint.as_ref().and_then(|constraint| constraint.referenced);
+    rows.extend([relation].into_iter().chain(other).map(|it| row(own, (PG_CLASS, it, 0), 'a')));
+    let in_condition = trigger.condition.iter().flat_map(|text| functions_kept(text));
+    rows.extend([trigger.function].into_iter().chain(in_condition).map(|it| row(own, (PG_PROC, it, 0), 'n')));
 }
 
 /// The schema, and the types, collations and functions of the user that an object's definition names.
@@ -203,10 +212,14 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
                 (TypeDefinition::Domain(domain), _) => {
                     needs(own, PG_TYPE, domain.base.oid, 'n');
                     needs(own, PG_COLLATION, domain.base.collation, 'n');
-                    let texts = domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr));
-                    texts
-                        .flat_map(|text| functions_kept(text))
-                        .for_each(|called| needs(own, PG_PROC, called, 'n'));
+                    let value = domain_row(domain.base);
+                    for text in domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr)) {
+                        functions_kept(text).for_each(|called| needs(own, PG_PROC, called, 'n'));
+                        let named =
+                            kept_mentions(cx.catalog, text, TextKind::Value(Some(&value), None)).types;
+                        let others = named.into_iter().filter(|(_, other)| *other != ty.oid);
+                        others.for_each(|(_, other)| needs(own, PG_TYPE, other, 'n'));
+                    }
                 }
                 (TypeDefinition::Range { difference: Some(function), .. }, _) => {
                     needs(own, PG_PROC, *function, 'n')

@@ -554,7 +554,10 @@ impl<'a> Printer<'a> {
                 self.plain(")");
             }
         }
-        let ty = self.names.format_type(expr.ty.oid, expr.ty.typmod);
+        let ty = match kind {
+            CastKind::Domain(domain) if explicit => self.names.format_type(domain, -1),
+            _ => self.names.format_type(expr.ty.oid, expr.ty.typmod),
+        };
         self.out.push_str(&format!("::{ty}"));
     }
 

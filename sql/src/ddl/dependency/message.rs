@@ -130,7 +130,7 @@ pub(in crate::ddl) fn confirm(
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
     // What is part of an object that goes is not worth a word.
     let is_told = |object: Object| match object {
-        Object::Column(of, _) | Object::Constraint(of, _) => !whole.contains(&of),
+        Object::Column(of, _) | Object::Constraint(of, _) | Object::Trigger(of, _) => !whole.contains(&of),
         _ => true,
     };
     let users = users.filter(|d| !asked.contains(&d.object) && is_told(d.object));

@@ -11,6 +11,7 @@ use rustc_hash::FxHashSet;
 pub(super) fn all(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
     let mut named = FxHashSet::default();
     for object in catalog.objects() {
+        named.extend(object.triggers().iter().filter_map(|trigger| trigger.constraint.as_ref()?.referenced));
         match &**object {
             Descriptor::Table(table) => {
                 named.extend(table.columns.iter().map(|column| column.ty.oid));

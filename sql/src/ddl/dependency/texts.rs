@@ -1,13 +1,17 @@
-//! Dependents whose kept text names an object: found by binding the text with the object and without it.
+//! Dependents whose kept text names an object: found by binding the text, if need be also without the object.
 
-use super::{Bond, Object, stored_queries, tables};
-use crate::Oid;
-use crate::bind::{bind_policy, bind_stored_expr, bind_trigger_condition, binds_stored};
-use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, TypeDefinition, domain_row};
+use super::{Bond, Object, stored_queries};
+use crate::bind::{
+    TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, binds_stored, kept_mentions,
+};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, PolicyCondition, TableDescriptor, TypeDefinition, domain_row, kept_function,
+};
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::oid::derived;
 use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
 
 /// What keeps a query or an expression that means nothing without an extension.
 pub(super) fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
@@ -56,28 +60,52 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
     database.casts.retain(|other| other.oid != cast);
     let mut without = catalog.clone();
     without.put(Descriptor::Database(database));
-    let differs = |bind: &dyn Fn(&CatalogSnapshot) -> crate::Result<Expr>| {
-        bind(catalog).ok().map(conversions) != bind(&without).ok().map(conversions)
+    let differs = |text: &str, kind: TextKind<'_>| {
+        bound(catalog, text, kind).ok().map(conversions) != bound(&without, text, kind).ok().map(conversions)
     };
-    of_texts(catalog, &|text, table| differs(&|catalog| bind_stored_expr(catalog, text, table, None)), add);
-    let nobody = SessionInfo::neutral();
-    for table in tables(catalog) {
-        for policy in &table.row_security.policies {
-            let mut conditions = policy.using().into_iter().chain(policy.check());
-            if conditions.any(|condition| differs(&|catalog| bind_policy(catalog, &nobody, table, condition)))
-            {
-                add(Object::Policy(table.oid, policy.oid), Bond::Use);
-            }
+    of_texts(catalog, &differs, add);
+}
+
+/// What keeps an expression that calls a function.
+pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let kept = kept_function(function);
+    let calls = |text: &str, kind: TextKind<'_>| {
+        // Older builds kept the name in the condition of a trigger.
+        let by_name = || kept_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
+        text.contains(&kept)
+            || matches!(kind, TextKind::Trigger(_)) && may_name(catalog, text, function) && by_name()
+    };
+    of_texts(catalog, &calls, add);
+}
+
+/// What keeps an expression that names a type, or its array. `owner`: the object that makes the type.
+pub(super) fn of_type_name(
+    catalog: &CatalogSnapshot,
+    owner: Oid,
+    ty: Oid,
+    add: &mut dyn FnMut(Object, Bond),
+) {
+    let meant = [Some(ty), catalog.user_array_of(ty)];
+    let names = |text: &str, kind: TextKind<'_>| {
+        may_name(catalog, text, owner)
+            && kept_mentions(catalog, text, kind).types.iter().any(|(_, it)| meant.contains(&Some(*it)))
+    };
+    of_texts(catalog, &names, add);
+}
+
+/// Spares binding most texts.
+fn may_name(catalog: &CatalogSnapshot, text: &str, object: Oid) -> bool {
+    catalog.get(object).is_some_and(|it| it.name().split('"').all(|part| text.contains(part)))
+}
+
+fn bound(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Result<Expr> {
+    match kind {
+        TextKind::Value(table, _) => bind_stored_expr(catalog, text, table, None),
+        TextKind::Policy(table, relations) => {
+            bind_policy(catalog, &SessionInfo::neutral(), table, PolicyCondition { text, relations })
         }
-        for trigger in &table.triggers {
-            if trigger
-                .condition
-                .iter()
-                .any(|text| differs(&|catalog| bind_trigger_condition(catalog, table, text)))
-            {
-                add(Object::Trigger(table.oid, trigger.oid), Bond::Use);
-            }
-        }
+        TextKind::Trigger(table) => bind_trigger_condition(catalog, table, text),
+        TextKind::Query(_) => Err(SqlError::internal("a query is no expression")),
     }
 }
 
@@ -110,75 +138,84 @@ pub(in crate::ddl) fn is_named_in_expressions(catalog: &CatalogSnapshot, oid: Oi
     is_named
 }
 
-/// What keeps an expression that means nothing without an object.
+/// What keeps an expression that means nothing without an object. The bodies of its functions do not count.
 fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
     let mut without = catalog.clone();
     without.remove(oid);
-    let binds = |catalog: &CatalogSnapshot, text: &str, table: Option<&TableDescriptor>| {
-        bind_stored_expr(catalog, text, table, None).is_ok()
+    let binds = |catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>| {
+        kept_mentions(catalog, text, kind).is_whole
     };
-    let needs = |text: &str, table: Option<&TableDescriptor>| {
-        !binds(&without, text, table) && binds(catalog, text, table)
-    };
+    let needs = |text: &str, kind: TextKind<'_>| !binds(&without, text, kind) && binds(catalog, text, kind);
     of_texts(catalog, &needs, add);
 }
 
-/// What keeps an expression that a test takes; the test also gets the table whose columns stand in it.
-pub(super) fn of_texts(
-    catalog: &CatalogSnapshot,
-    test: &dyn Fn(&str, Option<&TableDescriptor>) -> bool,
-    add: &mut dyn FnMut(Object, Bond),
-) {
+type Test<'t> = &'t dyn Fn(&str, TextKind<'_>) -> bool;
+
+/// What keeps an expression that a test takes.
+fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Object, Bond)) {
+    let add = &mut |user| add(user, Bond::Use);
     for object in catalog.objects() {
         let table = match &**object {
-            Descriptor::Table(table) => Some(table),
             Descriptor::Index(index) => catalog.table(index.table),
             _ => None,
         };
-        let calls = |text: &Option<String>| text.as_ref().is_some_and(|text| test(text, table));
+        let takes = |text: &Option<String>| text.iter().any(|text| test(text, TextKind::Value(table, None)));
         match &**object {
-            Descriptor::Table(table) => {
-                for column in table.live_columns() {
-                    if calls(&column.default) {
-                        add(Object::Default(table.oid, column.number), Bond::Use);
-                    }
-                    if calls(&column.generated) {
-                        add(Object::Column(table.oid, column.number), Bond::Use);
-                    }
-                }
-                if table.partitioned.iter().flat_map(|key| &key.columns).any(|part| calls(&part.expr)) {
-                    add(Object::Whole(table.oid), Bond::Use);
-                }
-                let checks = table.checks.iter().filter(|check| test(&check.expr, Some(table)));
-                checks.for_each(|check| add(Object::Constraint(table.oid, check.oid), Bond::Use));
-                let counted = table
-                    .statistics
-                    .iter()
-                    .filter(|it| it.expressions.iter().any(|text| test(text, Some(table))));
-                counted.for_each(|it| add(Object::Statistics(table.oid, it.oid), Bond::Use));
-            }
-            Descriptor::View(view) => {
-                let users = view.columns.iter().filter(|column| calls(&column.default));
-                users.for_each(|column| add(Object::Default(view.oid, column.number), Bond::Use));
+            Descriptor::Table(table) => of_table(table, test, add),
+            Descriptor::View(view)
+                if !view.triggers.is_empty() || view.columns.iter().any(|it| it.default.is_some()) =>
+            {
+                of_table(&view.as_table(), test, add);
             }
             Descriptor::Index(index)
-                if calls(&index.predicate) || index.columns.iter().any(|column| calls(&column.expr)) =>
+                if takes(&index.predicate) || index.columns.iter().any(|column| takes(&column.expr)) =>
             {
-                add(Object::Whole(index.oid), Bond::Use);
+                add(Object::Whole(index.oid));
             }
-            Descriptor::Function(function) if function.args.iter().any(|arg| calls(&arg.default)) => {
-                add(Object::Whole(function.oid), Bond::Use);
+            Descriptor::Function(function) if function.args.iter().any(|arg| takes(&arg.default)) => {
+                add(Object::Whole(function.oid));
             }
             Descriptor::Type(ty) => {
                 let TypeDefinition::Domain(domain) = &ty.definition else { continue };
-                if calls(&domain.default) {
-                    add(Object::Whole(ty.oid), Bond::Use);
+                if takes(&domain.default) {
+                    add(Object::Whole(ty.oid));
                 }
                 let value = domain_row(domain.base);
-                let checks = domain.checks.iter().filter(|check| test(&check.expr, Some(&value)));
-                checks.for_each(|check| add(Object::Constraint(ty.oid, check.oid), Bond::Use));
+                let kind = TextKind::Value(Some(&value), None);
+                let checks = domain.checks.iter().filter(|check| test(&check.expr, kind));
+                checks.for_each(|check| add(Object::Constraint(ty.oid, check.oid)));
             }
             _ => {}
+        }
+    }
+}
+
+fn of_table(table: &TableDescriptor, test: Test<'_>, add: &mut dyn FnMut(Object)) {
+    let takes = |text: &String| test(text, TextKind::Value(Some(table), None));
+    for column in table.live_columns() {
+        if column.default.iter().any(takes) {
+            add(Object::Default(table.oid, column.number));
+        }
+        if column.generated.iter().any(takes) {
+            add(Object::Column(table.oid, column.number));
+        }
+    }
+    if table.partitioned.iter().flat_map(|key| &key.columns).flat_map(|part| &part.expr).any(takes) {
+        add(Object::Whole(table.oid));
+    }
+    let checks = table.checks.iter().filter(|check| takes(&check.expr));
+    checks.for_each(|check| add(Object::Constraint(table.oid, check.oid)));
+    let counted = table.statistics.iter().filter(|it| it.expressions.iter().any(takes));
+    counted.for_each(|it| add(Object::Statistics(table.oid, it.oid)));
+    for policy in &table.row_security.policies {
+        let mut conditions = policy.using().into_iter().chain(policy.check());
+        if conditions.any(|it| test(it.text, TextKind::Policy(table, it.relations))) {
+            add(Object::Policy(table.oid, policy.oid));
+        }
+    }
+    for trigger in &table.triggers {
+        if trigger.condition.iter().any(|text| test(text, TextKind::Trigger(table))) {
+            add(Object::Trigger(table.oid, trigger.oid));
         }
     }
 }
