@@ -5,9 +5,12 @@
 
 The database of families.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs; a dump
 of this server goes back. Without POSTGRES all of it happens here. Each copy must dump like the original, have the same rows
-in each table, and end like it after the same changes. Databases named family_… come and go.
+in each table, and end like it after the same changes; the entries of our archive must wait for what those of the original's
+wait for. Databases named family_… come and go.
 """
+import re
 import sys
+import tempfile
 from pathlib import Path
 
 import screens
@@ -50,7 +53,19 @@ def as_script(source: str, target: str) -> None:
 
 
 def as_directory(source: str, target: str) -> None:
-    copy(source, target, ["--format=directory", "-j2"])
+    # Two jobs can deadlock in PostgreSQL 15, whoever made the archive: ALTER INDEX … ATTACH PARTITION locks the tables of
+    # several levels upwards, CREATE TRIGGER downwards.
+    copy(source, target, ["--format=directory", "-j2"], jobs=1 if target.endswith("family_back") else 2)
+
+
+def needs(place: str) -> list[str]:
+    """What each entry of an archive waits for when several jobs restore it."""
+    with tempfile.TemporaryDirectory() as folder:
+        run("pg_dump", "--format=custom", "-f", f"{folder}/archive", place)
+        listed = run("pg_restore", "--list", "--verbose", f"{folder}/archive")
+    entries = re.findall(r"^(\d+); \d+ \d+ (.*)\n(?:;\s+depends on: (.*))?", listed, re.MULTILINE)
+    names = {number: name for number, name, _ in entries}
+    return sorted({f"{name} needs {names[other]}" for _, name, others in entries for other in others.split() if other in names})
 
 
 def main() -> None:
@@ -63,6 +78,7 @@ def main() -> None:
             with database(HERE, "family_copy", *utf8) as here, database(there, "family_back", *utf8) as back:
                 way(original, here)
                 way(here, back)
+                compare(f"{way.__name__}, the archive's order", needs(original), needs(here))
                 found[f"{way.__name__}, here"] = lives(here)
                 found[f"{way.__name__}, back"] = lives(back)
         # PostgreSQL's own copy is the measure: a restore changes the order of the columns of some tables that inherit.
@@ -75,7 +91,7 @@ def main() -> None:
             compare(f"{what}, changed", expected[1], after)
     if faults:
         sys.exit("\n".join(faults))
-    print(f"partitions, inheritance, triggers and views, there and back as script and with -j 2: {len(expected[0])} lines")
+    print(f"partitions, inheritance, triggers and views, there and back as script and as directory: {len(expected[0])} lines")
 
 
 if __name__ == "__main__":

@@ -65,11 +65,11 @@ def compare(what, expected, found):
         faults.append("\n".join(difflib.unified_diff(expected, found, "the original", what, lineterm="", n=0)))
 
 
-def copy(source, target, dump_options, restore_options=()):
-    """Dumps into an archive and restores that with two jobs."""
+def copy(source, target, dump_options, restore_options=(), jobs=2):
+    """Dumps into an archive and restores that."""
     with tempfile.TemporaryDirectory() as folder:
         run("pg_dump", *dump_options, "-f", f"{folder}/archive", source)
-        run("pg_restore", *restore_options, "-j2", "-d", target, f"{folder}/archive")
+        run("pg_restore", *restore_options, f"-j{jobs}", "-d", target, f"{folder}/archive")
 
 
 def round_trips(original, there):
