@@ -128,8 +128,7 @@ fn main() -> ExitCode {
 fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     let place = tempfile::Builder::new().prefix("phantomdb-cliffs-").tempdir_in(&options.work_dir)?;
     if let Some((binary, minutes)) = options.binary.as_ref().zip(options.queue_minutes) {
-        let server = start(binary, &place.path().join("phantomdb"), &[])?;
-        return steady_queue(&server.target, minutes, options);
+        return steady_queue(binary, place.path(), minutes, options);
     }
     open_to_others(place.path())?;
     let programs = Postgres::find().ok_or("PostgreSQL 15 is not installed")?;
@@ -164,22 +163,36 @@ fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Each minute of a queue, and the speed of the last one against the first.
+/// Each minute of a queue, beside the first minute of one on a new server: both have the machine as it is then.
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn steady_queue(target: &Target, minutes: u32, options: &Options) -> Result<(), Box<dyn std::error::Error>> {
-    let queue = Queue { target, rate: options.queue_rate, workers: options.workers };
+fn steady_queue(
+    binary: &Path,
+    place: &Path,
+    minutes: u32,
+    options: &Options,
+) -> Result<(), Box<dyn std::error::Error>> {
+    let (rate, workers) = (options.queue_rate, options.workers);
+    let server = start(binary, &place.join("phantomdb"), &[])?;
+    let queue = Queue { target: &server.target, rate, workers };
     queue.create(&options.queue_method)?;
     println!(
-        "minute  jobs a second  speed (jobs a second waited)  of the first  median µs   p99 µs  table kB"
+        "minute  jobs a second  speed (jobs a second waited)  of a new queue's  median µs   p99 µs  table kB"
     );
-    let mut first = None;
     for number in 1..=minutes {
-        let minute = queue.minute()?;
+        let folder = tempfile::tempdir_in(place)?;
+        let new_server = start(binary, &folder.path().join("phantomdb"), &[])?;
+        let new_queue = Queue { target: &new_server.target, rate, workers };
+        new_queue.create(&options.queue_method)?;
+        let (minute, first) = std::thread::scope(|threads| {
+            let first = threads.spawn(|| new_queue.minute().map_err(|error| error.to_string()));
+            (queue.minute(), first.join().expect("a client does not panic"))
+        });
+        let (minute, first) = (minute?, first?);
         println!(
-            "{number:>6} {:>14.0} {:>29.0} {:>13.2} {:>10} {:>8} {:>9}",
+            "{number:>6} {:>14.0} {:>29.0} {:>17.2} {:>10} {:>8} {:>9}",
             minute.taken,
             minute.speed,
-            minute.speed / *first.get_or_insert(minute.speed),
+            minute.speed / first.speed,
             minute.median.as_micros(),
             minute.p99.as_micros(),
             minute.bytes / 1000,
