@@ -109,8 +109,12 @@ impl Descriptor {
 
     /// The voters before the change that is under way; none if there is none.
     pub(crate) fn former_voters(&self) -> Vec<NodeId> {
-        let is_joint = !self.nodes(&[Role::Incoming, Role::Outgoing]).is_empty();
-        if is_joint { self.nodes(&[Role::Voter, Role::Outgoing]) } else { vec![] }
+        if self.is_joint() { self.nodes(&[Role::Voter, Role::Outgoing]) } else { vec![] }
+    }
+
+    /// Whether the voters are changing: a commit needs a majority of the old ones and of the new ones.
+    pub fn is_joint(&self) -> bool {
+        self.replicas.iter().any(|replica| matches!(replica.role, Role::Incoming | Role::Outgoing))
     }
 
     pub fn has_replica(&self, node: NodeId) -> bool {

@@ -147,6 +147,8 @@ pub enum PlantedBug {
     SentBeforeRefused,
     /// A follower cuts the log of each range without regard to the others.
     CutAcrossLine,
+    /// Ranges change their voters by way of one set of the old and the new ones.
+    UnionOfVoters,
 }
 
 /// What a driver is made of.

@@ -3,19 +3,24 @@
 //! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly:
 //! raft may forget to by itself. No step is remembered: whoever leads looks at what there is, and takes the next one.
 //!
-//! Who can win the meta group must be able to win the others. So a node gets its vote there last, and loses it there first.
+//! Who can win the meta group must be able to win the others. So the other ranges enter the joint configuration first, and
+//! leave it when the meta group has. Every range thus has the old voters, the new ones, or both as two sets: nodes that are a
+//! majority of each can always commit. One set of all of them would need more, as three of four when a dead voter is replaced.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use storage::engine::{Engine as _, RangeId};
 
-use super::Driver;
-use crate::group::Lead;
+use super::{Driver, PlantedBug};
+use crate::group::{Group, Lead};
 use crate::keys::META;
 use crate::members::Member;
 use crate::placement::{self, Candidate, Health};
 use crate::{Descriptor, NodeId, Result};
+
+type Descriptors = BTreeMap<RangeId, Arc<Descriptor>>;
 
 /// What every range should have.
 #[derive(Clone)]
@@ -27,28 +32,20 @@ struct Wanted {
 
 impl<W> Driver<W> {
     pub(super) fn place_replicas(&mut self) {
-        let Some(wanted) = self.lease().and_then(|_| self.wanted()) else { return };
+        // A change that is not applied yet may be towards other voters than those that are wanted now.
+        let can_change = |group: &Group<W>| group.lead == Lead::Served && !group.is_changing();
+        if self.lease().is_none() || !self.groups.values().all(can_change) {
+            return;
+        }
         let ranges = self.shared.ranges.all();
-        let Some(meta) = ranges.get(&META).filter(|_| self.can_change(META)) else { return };
-        let mut with_meta = wanted.clone();
-        with_meta.voters.extend(meta.voters().into_iter().chain(meta.former_voters()));
-        with_meta.replicas.extend(&with_meta.voters);
-        let mut others_are_ready = true;
-        for (range, descriptor) in ranges.iter().filter(|(range, _)| **range != META) {
-            let (can_change, change) = (self.can_change(*range), next_change(descriptor, &with_meta));
-            others_are_ready &= can_change && change.is_none();
-            if let Some(change) = change.filter(|_| can_change) {
-                self.with_group(*range, |group| group.propose_change(change));
-            }
+        let Some(wanted) = self.wanted(&ranges) else { return };
+        let changes = match self.planted {
+            Some(PlantedBug::UnionOfVoters) => changes_through_union(&ranges, &wanted),
+            _ => next_changes(&ranges, &wanted),
+        };
+        for (range, change) in changes {
+            self.with_group(range, |group| group.propose_change(change));
         }
-        let is_due = |change: &ConfChangeV2| others_are_ready || change.enter_joint().is_none();
-        if let Some(change) = next_change(meta, &wanted).filter(is_due) {
-            self.with_group(META, |group| group.propose_change(change));
-        }
-    }
-
-    fn can_change(&self, range: RangeId) -> bool {
-        self.groups.get(&range).is_some_and(|group| group.lead == Lead::Served && !group.is_changing())
     }
 
     /// Tells the nodes that would get no vote if they caught up now. The others are not ready until they have theirs.
@@ -78,13 +75,20 @@ impl<W> Driver<W> {
         self.shared.members.present().iter().map(candidate).collect()
     }
 
-    fn wanted(&self) -> Option<Wanted> {
-        let now = self.shared.ranges.get(META)?.voters();
+    /// Raft cannot take a joint configuration back: a change that one range has begun is finished in all.
+    fn wanted(&self, ranges: &Descriptors) -> Option<Wanted> {
+        let now = ranges.get(&META)?.voters();
         let nodes = self.candidates(&now);
-        let voters = placement::voters(&nodes, self.node);
+        let begun = ranges.values().find(|range| range.is_joint());
+        let voters = match begun.filter(|_| self.planted != Some(PlantedBug::UnionOfVoters)) {
+            Some(range) => voters_of(range),
+            None => {
+                Some(placement::voters(&nodes, self.node)).filter(|voters| voters.contains(&self.node))?
+            }
+        };
         let staying = nodes.iter().filter(|node| node.stays).map(|node| node.id);
-        let replicas = staying.chain(voters.iter().copied()).chain(now).collect();
-        voters.contains(&self.node).then_some(Wanted { voters, replicas })
+        let replicas = staying.chain(voters.iter().copied()).chain(now).chain([self.node]).collect();
+        Some(Wanted { voters, replicas })
     }
 
     fn health(&self, node: NodeId) -> Health {
@@ -127,6 +131,36 @@ impl<W> Driver<W> {
     }
 }
 
+fn voters_of(range: &Descriptor) -> BTreeSet<NodeId> {
+    range.voters().into_iter().collect()
+}
+
+/// The steps that are due, in the order that the module describes.
+fn next_changes(ranges: &Descriptors, wanted: &Wanted) -> Vec<(RangeId, ConfChangeV2)> {
+    let has_entered = |range: &Descriptor| voters_of(range) == wanted.voters;
+    let others_have_entered = ranges.values().all(|range| range.range == META || has_entered(range));
+    let meta_has_left = ranges.get(&META).is_some_and(|meta| has_entered(meta) && !meta.is_joint());
+    let due = |range: &Arc<Descriptor>| {
+        let change = next_change(range, wanted)?;
+        let waits = match range.range {
+            META => change.enter_joint().is_some() && !others_have_entered,
+            _ => change.leave_joint() && has_entered(range) && !meta_has_left,
+        };
+        (!waits).then_some((range.range, change))
+    };
+    ranges.values().filter_map(due).collect()
+}
+
+/// The planted fault: while the meta group changes, the other ranges have the old and the new voters as one set.
+fn changes_through_union(ranges: &Descriptors, wanted: &Wanted) -> Vec<(RangeId, ConfChangeV2)> {
+    let mut union = wanted.clone();
+    union.voters.extend(ranges[&META].voters());
+    let others = ranges.values().filter(|range| range.range != META);
+    let mut changes: Vec<_> = others.filter_map(|r| Some((r.range, next_change(r, &union)?))).collect();
+    changes.extend(next_change(&ranges[&META], wanted).filter(|_| changes.is_empty()).map(|c| (META, c)));
+    changes
+}
+
 /// The next step of a range towards what is wanted; `None`: it is there.
 fn next_change(descriptor: &Descriptor, wanted: &Wanted) -> Option<ConfChangeV2> {
     let single =
@@ -134,13 +168,13 @@ fn next_change(descriptor: &Descriptor, wanted: &Wanted) -> Option<ConfChangeV2>
     let change = |transition, changes: Vec<_>| {
         Some(ConfChangeV2 { transition, changes: changes.into(), ..Default::default() })
     };
-    if !descriptor.former_voters().is_empty() {
+    if descriptor.is_joint() {
         return change(ConfChangeTransition::Auto, vec![]);
     }
     if let Some(new) = wanted.replicas.iter().find(|node| !descriptor.has_replica(**node)) {
         return change(ConfChangeTransition::Auto, vec![single(ConfChangeType::AddLearnerNode, new)]);
     }
-    let voters: BTreeSet<NodeId> = descriptor.voters().into_iter().collect();
+    let voters = voters_of(descriptor);
     if voters != wanted.voters {
         let incoming = wanted.voters.difference(&voters).map(|node| single(ConfChangeType::AddNode, node));
         let outgoing =
@@ -159,20 +193,25 @@ mod tests {
 
     #[test]
     fn a_voter_is_replaced_by_way_of_a_learner_and_joint_consensus() {
-        let nodes = |ids: &[u64]| ids.iter().map(|id| NodeId(*id)).collect::<BTreeSet<_>>();
-        let mut descriptor = Descriptor::first(META, keys::first_span(META), NodeId(1));
-        let mut steps = vec![];
-        for ids in [[1, 2, 3], [1, 2, 4]] {
-            while let Some(change) =
-                next_change(&descriptor, &Wanted { voters: nodes(&ids), replicas: nodes(&ids) })
-            {
-                descriptor = Descriptor::decode(&descriptor.changed(&change).encode()).unwrap();
+        let first = |range| (range, Arc::new(Descriptor::first(range, keys::first_span(range), NodeId(1))));
+        let mut ranges = Descriptors::from([META, keys::FIRST_DATA].map(first));
+        let mut steps_to = |ids: [u64; 3]| {
+            let wanted = Wanted { voters: ids.map(NodeId).into(), replicas: ids.map(NodeId).into() };
+            let mut steps = vec![];
+            while let changes @ [_, ..] = &next_changes(&ranges, &wanted)[..] {
+                for (range, change) in changes {
+                    let stored = Descriptor::clone(&ranges[range]).changed(change).encode();
+                    ranges.insert(*range, Arc::new(Descriptor::decode(&stored).unwrap()));
+                }
                 let letter = |role: Role| ["v", "l", "i", "o"][role as usize];
-                steps
-                    .push(descriptor.replicas.iter().map(|replica| letter(replica.role)).collect::<String>());
+                let roles = |range: &Arc<Descriptor>| range.replicas.iter().map(|r| letter(r.role)).collect();
+                steps.push(ranges.values().map(roles).collect::<Vec<String>>().join(" "));
             }
-        }
-        assert_eq!(steps, ["vl", "vll", "vii", "vvv", "vvvl", "vvoi", "vvlv", "vvv"]);
-        assert_eq!(descriptor.voters(), [1, 2, 4].map(NodeId));
+            steps
+        };
+        assert_eq!(steps_to([1, 2, 3]), ["vl vl", "vll vll", "vll vii", "vii vii", "vvv vii", "vvv vvv"]);
+        let replaced = ["vvvl vvvl", "vvvl vvoi", "vvoi vvoi", "vvlv vvoi", "vvv vvlv", "vvv vvv"];
+        assert_eq!(steps_to([1, 2, 4]), replaced);
+        assert_eq!(ranges[&META].voters(), [1, 2, 4].map(NodeId));
     }
 }
