@@ -1,6 +1,6 @@
 //! The network between nodes: framed TCP, with mutual TLS unless the cluster is insecure.
 //!
-//! - A node finds its cluster (`join`) and keeps who it is in its data directory (`identity`, `tls`).
+//! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `gate`.
 //! - Towards each other node there is one for pulses and one for frames (`peers`, in the bytes of `wire`), so that a promise
 //!   never waits behind data; each is made anew when no `receipt` comes. A snapshot has one of its own (`transfer`), and so has
@@ -11,6 +11,7 @@
 //! Two threads: `pulse` has the pulses and their timer and nothing else, `rpc` has all the rest.
 
 mod admin;
+mod bootstrap;
 mod forms;
 mod gate;
 mod identity;

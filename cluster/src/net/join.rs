@@ -2,17 +2,17 @@
 //!
 //! Several nodes may all start with the same list of addresses. The first of the list founds the cluster, and only when
 //! every other one has answered that it is in none: a first node that has lost its disk must not begin a second cluster.
-//! If it has no others to ask it listens for a while, since the members of its former cluster keep calling.
+//! Members that are not on the list may hold the data too; `bootstrap` looks for them.
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
 
+use super::bootstrap::{self, CallingCluster};
 use super::identity::Record;
-use super::link::{HANDSHAKE_LIMIT, Preamble, within};
 use super::request::{Operator, Reply, Request, unexpected};
 use super::tls::Credentials;
 use super::{ClusterId, Identity, NetError, Refusal, Security};
@@ -22,8 +22,6 @@ use crate::{Env, NodeId};
 /// How long a node tries to join: others may start later, and their names be known later still.
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
 const JOIN_PAUSE: Duration = Duration::from_millis(100);
-/// How long an empty node that knows of no others listens before it founds a cluster: many of their attempts to call it.
-const LISTEN_FOR: Duration = Duration::from_millis(500);
 /// What keeps it from joining is logged after this time, once.
 const TELL_AFTER: Duration = Duration::from_secs(3);
 
@@ -55,29 +53,11 @@ pub async fn enter(entrance: &Entrance, port: &std::net::TcpListener) -> io::Res
     let caller = Arc::default();
     tokio::select! {
         entered = find(entrance, is_first, &caller) => entered,
-        never = say_unjoined(&port, entrance.security != Security::Insecure, &caller) => match never {},
+        never = bootstrap::answer_unjoined(&port, entrance, &caller) => match never {},
     }
 }
 
-/// The cluster of a member that has called.
-type Caller = Arc<OnceLock<ClusterId>>;
-
-async fn say_unjoined(port: &TcpListener, is_secure: bool, caller: &Caller) -> std::convert::Infallible {
-    loop {
-        let Ok((mut socket, _)) = port.accept().await else {
-            tokio::time::sleep(JOIN_PAUSE).await;
-            continue;
-        };
-        let (own, caller) = (Preamble { is_secure, cluster: None }, caller.clone());
-        tokio::spawn(async move {
-            if let Ok(Some(cluster)) = within(HANDSHAKE_LIMIT, own.exchange(&mut socket)).await {
-                caller.get_or_init(|| cluster);
-            }
-        });
-    }
-}
-
-async fn find(entrance: &Entrance, is_first: bool, caller: &Caller) -> io::Result<Identity> {
+async fn find(entrance: &Entrance, is_first: bool, caller: &CallingCluster) -> io::Result<Identity> {
     let (began, mut is_told) = (entrance.env.mono(), false);
     loop {
         let mut failures = vec![];
@@ -92,13 +72,8 @@ async fn find(entrance: &Entrance, is_first: bool, caller: &Caller) -> io::Resul
         }
         if is_first && failures.iter().all(|(_, error)| matches!(error, NetError::Refused(Refusal::Unjoined)))
         {
-            if failures.is_empty() && !entrance.has_data {
-                tokio::time::sleep(LISTEN_FOR).await;
-            }
-            let Some(cluster) = caller.get() else { return found(entrance) };
-            return Err(io::Error::other(format!(
-                "cluster {cluster} expects a node at this address: give --join with its other nodes, or another --rpc-addr"
-            )));
+            bootstrap::check_no_cluster_exists(entrance, caller).await?;
+            return found(entrance);
         }
         let why = failures
             .iter()

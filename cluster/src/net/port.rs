@@ -19,7 +19,7 @@ use crate::members::{MemberState, Start};
 /// Connections of which it is not known yet who they are; a further one turns the oldest out.
 const MOST_UNKNOWN: usize = 256;
 /// Pause after an accept that failed, for want of file descriptors say.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Refusals are logged so often at most: whoever is refused tries again and again.
 const TELL_EVERY: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 64 << 10;

@@ -13,8 +13,11 @@ use crate::{Node, Seat};
 
 const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.
-const SEARCH_EVERY: u32 = 20;
+const SEARCH_EVERY: u32 = 3;
 const CLOCKS_EVERY: u32 = 600;
+pub(super) const SEARCH_INTERVAL: Duration = ROUND.saturating_mul(SEARCH_EVERY);
+/// The round of the first look at the clocks: a node that has started has heard its leader by then.
+const CLOCKS_ROUND: u32 = 20;
 /// A member that the leader cannot reach at its new address for so long ends: names take their time to resolve.
 const UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 
@@ -47,7 +50,7 @@ pub(super) async fn run(net: Arc<Net>) {
         {
             tracing::debug!(%error, "a decommissioned node is not removed yet");
         }
-        if round == SEARCH_EVERY {
+        if round == CLOCKS_ROUND {
             check_clocks(&node);
             if is_vacant && !is_announced {
                 tokio::spawn(check_own_address(net.clone()));
