@@ -6,7 +6,7 @@
 //! lets old entries go. `open` brings a node back: engine, log and groups are compared and the log replayed.
 //!
 //! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
-//! after its followers (`follow_up`) and after who they are (`replicas`), and gives up when its entries do not reach them
+//! after its followers (`follow_up`, `catch_up`) and who they are (`replicas`), and gives up when its entries do not reach them
 //! (`starve`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`rest`). `recover` is
 //! for when most nodes are lost.
 //!
@@ -19,6 +19,7 @@
 
 mod append;
 mod apply;
+mod catch_up;
 mod cut;
 mod elect;
 mod follow_up;
@@ -186,12 +187,15 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Whether `node`, this one, has its place: it holds the ranges, and has its vote or is not about to get one. The first
-    /// three nodes wait for each other: until they vote the cluster would not survive its founder.
+    /// Whether `node`, this one, has its place, so that another node may be stopped: it has caught up, and has its vote in
+    /// every range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would
+    /// not survive its founder.
     pub fn is_settled(&self, node: NodeId) -> bool {
         let Some(voters) = self.ranges.get(META).map(|meta| meta.nodes(&[Role::Voter])) else { return false };
+        let votes = self.ranges.all().values().all(|range| range.nodes(&[Role::Voter]).contains(&node));
         let staying = self.members.present().iter().filter(|member| member.state.stays()).count();
-        voters.contains(&node) || self.liveness.is_spare() && (voters.len() > 1 || staying < 3)
+        let is_spare = self.liveness.is_spare() && (voters.len() > 1 || staying < 3);
+        self.liveness.is_caught_up() && (votes || is_spare)
     }
 }
 
@@ -210,6 +214,7 @@ pub struct Driver<W> {
     timers: elect::Timers,
     /// Snapshots on their way to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
+    catch_up: catch_up::CatchUp,
     hunger: starve::Hunger,
     lines: cut::Lines,
     rest: rest::Rest,

@@ -84,8 +84,12 @@ pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// How long somebody waits for a node to have applied up to given marks.
 pub const REACH_LIMIT: Duration = Duration::from_secs(2);
-/// Entries that a follower may lack and still count as caught up: a second of heavy load.
-pub const CAUGHT_UP_ENTRIES: u64 = 10_000;
+/// A follower is in sync while it holds what was committed so many heartbeats ago: about what a commit would wait for it.
+pub const IN_SYNC_HEARTBEATS: usize = 3;
+/// A follower counts as caught up for so long after it was last in sync: one large commit or slow fsync changes nothing.
+pub const CAUGHT_UP_FOR: Duration = Duration::from_secs(1);
+/// Entries travel in messages of about this size, so that a follower on a slow link keeps acknowledging them.
+pub const APPEND_MESSAGE_BYTES: usize = 256 << 10;
 /// Bytes of log that are kept for a follower that lives. For one that does not, the log's own size is the bound.
 pub const MAX_KEPT_BYTES: u64 = 4 << 30;
 /// Bytes of frames that wait to go to one node, and that wait for this node's loop: three of the largest entries.

@@ -26,7 +26,9 @@ use tokio::sync::watch;
 
 use crate::driver::PlantedBug;
 use crate::lease::nanos;
-use crate::limits::{BEAT_EVERY, FULL_FOR, PROMISE, SYNC_STALL, TURN_STALL};
+use crate::limits::{
+    BEAT_EVERY, CAUGHT_UP_FOR, FULL_FOR, IN_SYNC_HEARTBEATS, PROMISE, SYNC_STALL, TURN_STALL,
+};
 use crate::transport::{Pulse, Transport, Trouble};
 use crate::{Env, Lease, NodeId, Seat, Term};
 use lead::Lead;
@@ -34,10 +36,13 @@ pub(crate) use lead::Quorum;
 
 /// A complaint comes with every beat while it holds; some may be lost.
 const TROUBLE_FOR: Duration = BEAT_EVERY.saturating_mul(5);
+/// A heartbeat that comes sooner after a start may speak of a time before it, when the node had missed nothing yet.
+const IN_SYNC_DELAY: Duration = BEAT_EVERY.saturating_mul(IN_SYNC_HEARTBEATS as u32 + 2);
 
 /// See the module.
 pub struct Liveness {
     node: NodeId,
+    started_at: Duration,
     env: Arc<dyn Env>,
     transport: Option<Arc<dyn Transport>>,
     state: Mutex<State>,
@@ -66,6 +71,9 @@ struct State {
     /// Those whom a leader calls spare; and what the last one that served has called this node.
     spares: Vec<NodeId>,
     is_spare: bool,
+    /// The followers that a leader calls in sync; and until when this node counts as caught up for having been called so.
+    in_sync: Vec<NodeId>,
+    caught_up_until: Duration,
 }
 
 /// The last promise, which may have run out.
@@ -112,6 +120,7 @@ impl Liveness {
         let state = State { promise: Promise { until, ..Promise::default() }, ..State::default() };
         Liveness {
             node,
+            started_at: env.mono(),
             env,
             transport,
             state: Mutex::new(state),
@@ -145,6 +154,12 @@ impl Liveness {
         self.state.lock().is_spare
     }
 
+    /// Whether this node serves, or its leader has lately called it in sync.
+    pub fn is_caught_up(&self) -> bool {
+        let state = self.state.lock();
+        state.lead.as_ref().and_then(Lead::lease).is_some() || self.env.mono() < state.caught_up_until
+    }
+
     /// Beats, and notices what has run out. To be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
@@ -159,12 +174,15 @@ impl Liveness {
             Heard { at: now, is_blank, clock_offset_millis }
         };
         match pulse {
-            Pulse::Beat { term, sent, serves, is_spare, wall_millis } => {
+            Pulse::Beat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
                 state.heard.insert(from, heard(false, wall_millis));
                 let promise = Promise { to: Some(from), until: now + PROMISE, term, serves, successor: None };
                 self.support(&mut state, promise, sent, now);
                 if serves.is_some() && state.promise.term == term {
                     state.is_spare = is_spare;
+                    if is_in_sync && self.started_at + IN_SYNC_DELAY <= now {
+                        state.caught_up_until = now + CAUGHT_UP_FOR;
+                    }
                 }
                 if let Some(trouble) = self.own_trouble(&state, now) {
                     self.send(from, Pulse::Trouble(trouble));
@@ -214,6 +232,10 @@ impl Liveness {
 
     pub(crate) fn set_spares(&self, spares: Vec<NodeId>) {
         self.state.lock().spares = spares;
+    }
+
+    pub(crate) fn set_in_sync(&self, followers: Vec<NodeId>) {
+        self.state.lock().in_sync = followers;
     }
 
     /// The log or the engine has just found no room.

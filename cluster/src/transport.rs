@@ -45,7 +45,15 @@ impl Frame {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pulse {
     /// Asks for a promise; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to get one.
-    Beat { term: u64, sent: Duration, serves: Option<Term>, is_spare: bool, wall_millis: u64 },
+    /// `is_in_sync`: the receiver holds all but the last moment's commits.
+    Beat {
+        term: u64,
+        sent: Duration,
+        serves: Option<Term>,
+        is_spare: bool,
+        is_in_sync: bool,
+        wall_millis: u64,
+    },
     /// The promise that a beat asked for. A blank node holds no range yet.
     Support { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
     /// The leader has ended its lease.

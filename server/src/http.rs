@@ -4,7 +4,7 @@ mod port;
 
 use crate::metrics;
 use crate::pgwire::Shared;
-use crate::role::Serving;
+use crate::role::{Role, Serving};
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -14,6 +14,8 @@ use axum::routing::get;
 use std::sync::{Arc, OnceLock};
 
 pub(crate) use port::Port;
+
+const NOT_READY: &str = "not ready\n";
 
 /// What the pages show, once the node has opened its directory and found its cluster.
 pub(crate) type Status = OnceLock<Arc<Shared>>;
@@ -28,19 +30,23 @@ pub(crate) fn router(status: Arc<Status>) -> Router {
 }
 
 async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) {
-    let takes_clients = |shared: &Arc<Shared>| {
-        let (role, serving) = (&shared.role, shared.role.serving());
-        let is_served = matches!(*serving.borrow(), Serving::Here(_) | Serving::At(..));
-        is_served && !role.is_closing() && !role.is_draining() && role.node.cluster.is_settled()
-    };
-    // A node that is alone is the only place to read from, and to make room.
-    let is_full = |node: &cluster::Node| node.has_network() && node.has_full_disk();
-    match status.get() {
-        Some(shared) if is_full(&shared.role.node.cluster) => {
-            (StatusCode::SERVICE_UNAVAILABLE, "not ready: the disk is full\n")
-        }
-        Some(shared) if takes_clients(shared) => (StatusCode::OK, "ready\n"),
-        _ => (StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
+    match status.get().map_or(Some(NOT_READY), |shared| why_not_ready(&shared.role)) {
+        None => (StatusCode::OK, "ready\n"),
+        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+    }
+}
+
+fn why_not_ready(role: &Role) -> Option<&'static str> {
+    let (node, serving) = (&role.node.cluster, role.serving().borrow().clone());
+    let takes_clients =
+        matches!(serving, Serving::Here(_) | Serving::At(..)) && !role.is_closing() && !role.is_draining();
+    // A node that leads on a full disk has found no better one: it is the place to read from, and to make room.
+    if node.has_full_disk() && !matches!(serving, Serving::Here(_)) {
+        Some("not ready: the disk is full\n")
+    } else if takes_clients && !node.is_caught_up() {
+        Some("not ready: catching up with the leader\n")
+    } else {
+        (!takes_clients || !node.is_settled()).then_some(NOT_READY)
     }
 }
 

@@ -262,6 +262,13 @@ fn followers(page: &mut Page, node: &cluster::Node) {
     let lags = nodes.iter().filter_map(|node| Some((node.id.0.to_string(), node.lag? as f64)));
     let help = "Entries of the log that the member `node` lacks";
     page.gauges("phantomdb_replication_lag_entries", help, "node", lags);
+    let lags = nodes.iter().filter_map(|node| Some((node.id.0.to_string(), node.lag_bytes? as f64)));
+    let help = "Bytes of the leader's log that the member `node` lacks";
+    page.gauges("phantomdb_replication_lag_bytes", help, "node", lags);
+    let live = nodes.iter().filter(|node| node.live == Some(true));
+    let caught_up = live.filter_map(|node| Some((node.id.0.to_string(), f64::from(node.caught_up?))));
+    let help = "1 if the live member `node` has caught up, 0 if commits that needed it would wait for it";
+    page.gauges("phantomdb_replication_caught_up", help, "node", caught_up);
 }
 
 fn network(page: &mut Page, shared: &Shared) {

@@ -125,14 +125,21 @@ pub(crate) fn json(value: &impl serde::Serialize) -> Result<String, StartError> 
     Ok(serde_json::to_string_pretty(value).map_err(failed)? + "\n")
 }
 
+fn is_catching_up(node: &NodeStatus) -> bool {
+    node.live == Some(true) && node.caught_up == Some(false)
+}
+
 fn summary(status: &Status) -> String {
     let voters: Vec<_> =
         status.nodes.iter().filter(|node| matches!(node.role.as_str(), "leader" | "voter")).collect();
     let live = voters.iter().filter(|node| node.live == Some(true)).count();
+    let behind = voters.iter().filter(|node| is_catching_up(node)).count();
+    let may_fail = (live - behind).saturating_sub(voters.len() / 2 + 1);
     let leader = status.leader.zip(status.term).map(|(id, term)| format!("node {}, term {term}", id.0));
     let health = match leader {
         Some(_) if status.nodes.iter().any(|node| node.role == "changing") => "votes are changing".to_owned(),
-        Some(_) => format!("{live} live, {} more may fail", live.saturating_sub(voters.len() / 2 + 1)),
+        Some(_) if behind > 0 => format!("{live} live, {behind} catching up, {may_fail} more may fail"),
+        Some(_) => format!("{live} live, {may_fail} more may fail"),
         None => format!("{} have to run and reach each other", voters.len() / 2 + 1),
     };
     let (cluster, leader) = (status.cluster, leader.unwrap_or_else(|| "none".to_owned()));
@@ -162,10 +169,24 @@ pub(crate) fn table(nodes: &[NodeStatus]) -> String {
             .to_owned(),
             node.lag.map_or("?".to_owned(), |lag| lag.to_string()),
             node.version.clone(),
+            node.lag_bytes.map_or("?".to_owned(), |bytes| bytes.to_string()),
+            node.caught_up.map_or("?", |is| if is { "yes" } else { "no" }).to_owned(),
         ]
     };
     columns(
-        ["id", "address", "sql", "locality", "state", "role", "live", "lag", "version"],
+        [
+            "id",
+            "address",
+            "sql",
+            "locality",
+            "state",
+            "role",
+            "live",
+            "lag",
+            "version",
+            "lag_bytes",
+            "caught_up",
+        ],
         nodes.iter().map(row),
     )
 }

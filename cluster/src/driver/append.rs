@@ -9,7 +9,7 @@ use storage::log::{HardState as LogHardState, LogBatch, LogEntry};
 
 use super::{Driver, PlantedBug, Step};
 use crate::group::{Collected, Lead, from_raft};
-use crate::limits::LOG_FULL_PAUSE;
+use crate::limits::{APPEND_MESSAGE_BYTES, LOG_FULL_PAUSE};
 use crate::metrics::Counters;
 use crate::transport::Frame;
 use crate::{Applied, NodeId, ProposeError, Result};
@@ -29,22 +29,26 @@ pub(super) struct Task {
     late: Outbox,
 }
 
-/// Frames by the node that they go to.
+/// Frames by the node that they go to, and the bytes of the entries in the last one.
 #[derive(Default)]
-struct Outbox(BTreeMap<NodeId, Vec<Frame>>);
+struct Outbox(BTreeMap<NodeId, (Vec<Frame>, usize)>);
 
 impl Outbox {
     /// Raft makes a message of each proposal; those in a row become one, which is acknowledged once.
     fn add(&mut self, range: RangeId, kept: u64, mut message: Message) {
-        let frames = self.0.entry(NodeId(message.to)).or_default();
+        let (frames, last_bytes) = self.0.entry(NodeId(message.to)).or_default();
+        let bytes: usize = message.entries.iter().map(|entry| entry.data.len()).sum();
         if let Some(Frame::Raft { range: of, message: last, .. }) = frames.last_mut()
             && *of == range
+            && *last_bytes < APPEND_MESSAGE_BYTES
             && [last.msg_type, message.msg_type] == [MessageType::MsgAppend; 2]
             && (last.term, last.index + last.entries.len() as u64) == (message.term, message.index)
         {
+            *last_bytes += bytes;
             last.commit = message.commit;
             message.take_entries().into_iter().for_each(|entry| last.entries.push(entry));
         } else {
+            *last_bytes = bytes;
             frames.push(Frame::Raft { range, kept, message });
         }
     }
@@ -157,7 +161,7 @@ impl<W> Driver<W> {
     }
 
     fn send(&mut self, outbox: &mut Outbox) {
-        for (to, frames) in std::mem::take(&mut outbox.0) {
+        for (to, (frames, _)) in std::mem::take(&mut outbox.0) {
             let Some(network) = &self.network else { return };
             if !self.awaits_snapshot(to) && network.transport.send(to, frames).is_err() {
                 self.groups

@@ -9,7 +9,7 @@ use storage::engine::RangeId;
 use super::{Driver, Office};
 use crate::group::Group;
 use crate::keys::META;
-use crate::limits::{CAUGHT_UP_ENTRIES, REACH_LIMIT, SILENCE, SNAPSHOT_PAUSE};
+use crate::limits::{REACH_LIMIT, SILENCE, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
 use crate::snapshot::{Export, Marks};
 use crate::transport::Trouble;
@@ -25,6 +25,10 @@ pub struct Follower {
     pub has_full_disk: bool,
     /// Entries that it lacks, of all ranges; `None`: it has not answered for all of them.
     pub lag: Option<u64>,
+    /// Bytes of those of them that the log still has.
+    pub lag_bytes: Option<u64>,
+    /// See `catch_up`.
+    keeps_up: bool,
 }
 
 impl Follower {
@@ -33,8 +37,9 @@ impl Follower {
         self.is_live && !self.has_full_disk
     }
 
+    /// Whether commits that needed it would not wait for it.
     pub fn is_caught_up(self) -> bool {
-        self.is_sound() && self.lag.is_some_and(|lag| lag <= CAUGHT_UP_ENTRIES)
+        self.is_sound() && self.keeps_up
     }
 }
 
@@ -92,9 +97,10 @@ impl<W> Driver<W> {
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
         }
         let others = self.shared.members.present().into_iter().map(|member| member.id);
-        let followers: Followers =
-            others.filter(|id| *id != self.node).map(|id| (id, self.follower(id))).collect();
-        let live: Vec<NodeId> = followers.iter().filter(|(_, f)| f.is_live).map(|(id, _)| *id).collect();
+        let others: Vec<NodeId> = others.filter(|id| *id != self.node).collect();
+        let live: Vec<NodeId> = others.iter().copied().filter(|id| self.is_live(*id)).collect();
+        self.track_catch_up(&live);
+        let followers: Followers = others.into_iter().map(|id| (id, self.follower(id))).collect();
         for range in self.ranges_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
             self.with_group(range, Group::ping);
         }
@@ -108,8 +114,14 @@ impl<W> Driver<W> {
 
     pub(super) fn follower(&self, node: NodeId) -> Follower {
         // A range that has just been split off says nothing yet.
-        let lags = self.groups.values().filter(|group| group.leads()).map(|group| group.lag(node));
-        Follower { is_live: self.is_live(node), has_full_disk: self.has_full_disk(node), lag: lags.sum() }
+        let (led, log) = (|| self.groups.values().filter(|group| group.leads()), &self.log);
+        Follower {
+            is_live: self.is_live(node),
+            has_full_disk: self.has_full_disk(node),
+            lag: led().map(|group| group.lag(node)).sum(),
+            lag_bytes: led().map(|g| Some(log.lock().bytes_after(g.range, g.matched_by(node)?))).sum(),
+            keeps_up: self.catch_up.has_caught_up(node),
+        }
     }
 
     fn needs_snapshot(&self, node: NodeId) -> bool {

@@ -134,6 +134,8 @@ impl<W> Driver<W> {
         if !self.is_alone() {
             tracing::info!(term = lease.term().0, "this node leads");
         }
+        self.catch_up = Default::default();
+        self.shared.liveness.set_in_sync(vec![]);
         self.name_spares();
         self.shared.liveness.serve(Some(lease));
         Ok(())
@@ -165,6 +167,8 @@ impl<W> Driver<W> {
         };
         let successor = self.successors().find(has_all);
         if successor.is_some() || until <= self.env.mono() {
+            let lag = |node: &NodeId| self.follower(*node).lag_bytes.unwrap_or(u64::MAX);
+            let successor = successor.or_else(|| self.successors().min_by_key(lag));
             tracing::info!(to = successor.map(|node| node.0), "this node hands the lead over");
             self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
             self.resign(successor);

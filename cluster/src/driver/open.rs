@@ -42,6 +42,7 @@ impl<W> Driver<W> {
             office: Office::Following,
             timers: Default::default(),
             transfers: BTreeMap::new(),
+            catch_up: Default::default(),
             hunger: Default::default(),
             lines: Default::default(),
             rest: Default::default(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::{Driver, Office};
 use crate::NodeId;
 use crate::group::Group;
-use crate::limits::{BEAT_EVERY, SLOWEST_LINK_BYTES, STARVED_FOR};
+use crate::limits::{BEAT_EVERY, MAX_BATCH_BYTES, SLOWEST_LINK_BYTES, STARVED_FOR};
 
 /// The voters that starve. Time is counted in looks, so that a stall of the leader's own does not count.
 pub(super) type Hunger = BTreeMap<NodeId, Starving>;
@@ -33,7 +33,10 @@ impl<W> Driver<W> {
         if self.hunger.values().all(|starving| starving.lasts < STARVED_FOR) {
             return;
         }
-        let slowness = self.groups.values().map(Group::uncommitted_bytes).sum::<usize>() / SLOWEST_LINK_BYTES;
+        let uncommitted = self.groups.values().map(Group::uncommitted_bytes).sum::<usize>();
+        // What a follower lacks may be one entry, which it acknowledges only as a whole.
+        let lag = self.hunger.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
+        let slowness = uncommitted.max(lag.min(MAX_BATCH_BYTES as u64) as usize) / SLOWEST_LINK_BYTES;
         let patience = STARVED_FOR + Duration::from_secs(slowness as u64);
         let is_starved = |node| self.hunger.get(&node).is_some_and(|starving| patience <= starving.lasts);
         let can_commit = quorum.is_met(|node| node == self.node || self.is_live(node) && !is_starved(node));

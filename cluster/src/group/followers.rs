@@ -17,10 +17,14 @@ impl<W> Group<W> {
         self.others().map(|(node, progress)| (node, progress.matched))
     }
 
-    /// Entries that a replica lacks; `None`: it is none, or has not answered this leader.
+    /// The same of one replica; `None`: it is none, or has not answered this leader.
+    pub(crate) fn matched_by(&self, node: NodeId) -> Option<u64> {
+        self.raw.raft.prs().get(node.0).map(|progress| progress.matched).filter(|matched| *matched > 0)
+    }
+
+    /// Entries that a replica lacks.
     pub(crate) fn lag(&self, node: NodeId) -> Option<u64> {
-        let progress = self.raw.raft.prs().get(node.0).filter(|progress| progress.matched > 0)?;
-        Some(self.last_index().saturating_sub(progress.matched))
+        Some(self.last_index().saturating_sub(self.matched_by(node)?))
     }
 
     /// Of the entries that this leader has proposed.

@@ -154,8 +154,8 @@ impl Liveness {
         let serves = lead.lease.as_ref().map(|lease| lease.term());
         let (term, wall_millis) = (lead.term, self.env.wall_millis());
         for peer in &state.peers {
-            let is_spare = state.spares.contains(peer);
-            self.send(*peer, Pulse::Beat { term, sent: now, serves, is_spare, wall_millis });
+            let (is_spare, is_in_sync) = (state.spares.contains(peer), state.in_sync.contains(peer));
+            self.send(*peer, Pulse::Beat { term, sent: now, serves, is_spare, is_in_sync, wall_millis });
         }
     }
 }

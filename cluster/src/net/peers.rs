@@ -15,7 +15,7 @@ use super::link::{Link, Purpose};
 use super::receipt::{Owed, PROBE_EVERY};
 use super::{Net, NetError, transfer, wire};
 use crate::NodeId;
-use crate::limits::{MAX_FRAME_QUEUE_BYTES, SILENT_LINK};
+use crate::limits::{APPEND_MESSAGE_BYTES, MAX_FRAME_QUEUE_BYTES, SILENT_LINK};
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, Pulse, Transport};
 
@@ -66,7 +66,7 @@ impl Transport for Net {
         let mut messages = Vec::with_capacity(frames.iter().map(Frame::bytes).sum());
         let mut rest = frames.iter().peekable();
         while rest.peek().is_some() {
-            let full_at = messages.len() + MAX_FRAME_QUEUE_BYTES;
+            let full_at = messages.len() + APPEND_MESSAGE_BYTES;
             wire::put_message(&mut messages, |out| {
                 while let Some(frame) = rest.next_if(|_| out.len() < full_at) {
                     wire::put_frame(out, frame);

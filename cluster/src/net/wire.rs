@@ -7,11 +7,12 @@
 //! | frames, until its end | 0 raft | range, kept, type, to, from, term, log term, index, commit, commit term, reject, reject hint, context (length, bytes), entries: how many, then of each type, term, index, data (length, bytes) |
 //! | | 1 stand | range |
 //! | | 2 line | how many, then of each range, index |
-//! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock, spare |
+//! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock, spare, in sync (1 if it is missing) |
 //! | | 1 support | term, nanoseconds sent, blank, wall clock |
 //! | | 2 release | term, successor or 0 |
 //! | | 3 trouble | 0 busy, 1 disk full |
 //!
+//! A reader ignores what follows the numbers of a pulse that it knows: that is how nodes of two versions get along.
 //! Hellos and requests are JSON; the chunks of a snapshot are write batches. Among frames and pulses there are empty
 //! messages, and against their direction single bytes travel (`receipt`).
 
@@ -114,9 +115,12 @@ pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
 
 pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
     match pulse {
-        Pulse::Beat { term, sent, serves, is_spare, wall_millis } => {
+        Pulse::Beat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
             let serves = serves.map_or(0, |term| term.0);
-            put_numbers(out, &[0, term, nanos(sent), serves, wall_millis, u64::from(is_spare)]);
+            put_numbers(
+                out,
+                &[0, term, nanos(sent), serves, wall_millis, is_spare.into(), is_in_sync.into()],
+            );
         }
         Pulse::Support { term, sent, is_blank, wall_millis } => {
             put_numbers(out, &[1, term, nanos(sent), u64::from(is_blank), wall_millis]);
@@ -227,8 +231,8 @@ impl Reader {
             (Duration::from_nanos(self.number()?), self.optional()?, self.number()?);
         match kind {
             0 => {
-                let is_spare = self.number()? != 0;
-                Some(Pulse::Beat { term, sent, serves: told.map(Term), is_spare, wall_millis })
+                let (is_spare, is_in_sync) = (self.number()? != 0, self.number() != Some(0));
+                Some(Pulse::Beat { term, sent, serves: told.map(Term), is_spare, is_in_sync, wall_millis })
             }
             1 => Some(Pulse::Support { term, sent, is_blank: told.is_some(), wall_millis }),
             _ => None,
@@ -267,11 +271,24 @@ mod tests {
         assert_eq!(frames(b"\x02\x01\x02\x09".to_vec()).unwrap(), [line]);
     }
 
+    #[test]
+    fn a_leader_that_does_not_track_who_is_in_sync_keeps_nobody_from_getting_ready() {
+        let heartbeat = pulse(b"\0\x03\x07\x03\x09\0".to_vec()).unwrap();
+        assert!(matches!(heartbeat, Pulse::Beat { is_in_sync: true, .. }));
+    }
+
     #[tokio::test]
     async fn pulses_read_back_and_a_flipped_bit_or_a_wild_length_is_refused() {
         let sent = Duration::from_nanos(300);
         for sent in [
-            Pulse::Beat { term: 3, sent, serves: Some(Term(2)), is_spare: true, wall_millis: 9 },
+            Pulse::Beat {
+                term: 3,
+                sent,
+                serves: Some(Term(2)),
+                is_spare: true,
+                is_in_sync: false,
+                wall_millis: 9,
+            },
             Pulse::Trouble(Trouble::DiskFull),
             Pulse::Support { term: 3, sent, is_blank: true, wall_millis: 9 },
             Pulse::Release { term: 3, successor: None },

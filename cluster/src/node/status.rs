@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Node;
 use crate::descriptor::Role;
+use crate::driver::Follower;
 use crate::members::{Locality, Member, MemberState, Profile};
 use crate::transport::Trouble;
 use crate::{Descriptor, NodeId, Seat};
@@ -24,6 +25,10 @@ pub struct NodeStatus {
     pub disk_full: bool,
     /// Entries of the log that it lacks.
     pub lag: Option<u64>,
+    /// Bytes of those of them that the leader's log still has.
+    pub lag_bytes: Option<u64>,
+    /// Commits that needed it would not wait for it. `None`: only a leader would know.
+    pub caught_up: Option<bool>,
     pub version: String,
     /// How far its wall clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
@@ -47,6 +52,11 @@ impl Node {
     /// See [`Shared::is_settled`](crate::driver::Shared::is_settled).
     pub fn is_settled(&self) -> bool {
         self.shared.is_settled(self.id)
+    }
+
+    /// See [`Liveness::is_caught_up`](crate::Liveness::is_caught_up).
+    pub fn is_caught_up(&self) -> bool {
+        self.liveness().is_caught_up()
     }
 
     /// Whether its log or its engine has just found no room.
@@ -88,6 +98,8 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
         live: live.map(|live| live && !disk_full),
         disk_full,
         lag,
+        lag_bytes: follower.map_or(lag, |follower| follower.lag_bytes),
+        caught_up: follower.map(Follower::is_caught_up).or((leader == Some(id)).then_some(true)),
         version,
         clock_offset_ms,
     }

@@ -60,9 +60,9 @@ const ALERTS: &[Alert] = &[
     Alert {
         name: "ReplicationLags",
         severity: WARNING,
-        when: "max by (job, node) (phantomdb_replication_lag_entries) > 10000",
-        lasts: "10m",
-        summary: "Node {{ $labels.node }} of {{ $labels.job }} lacks {{ $value }} entries of the log.",
+        when: "min by (job, node) (phantomdb_replication_caught_up) == 0",
+        lasts: "5m",
+        summary: "Node {{ $labels.node }} of {{ $labels.job }} has not caught up with the leader's log.",
         action: "Check its disk and its network. Do not restart other nodes until it has caught up.",
     },
     Alert {

@@ -105,7 +105,7 @@ const ROWS: &[(&str, &[Panel])] = &[
         &[
             Panel("Leader", "none", &[("leader", "{{instance}}")]),
             Panel("Nodes", "none", &[("nodes_live", "live"), ("nodes", "members"), ("voters", "voters")]),
-            Panel("Replication lag", "none", &[("replication_lag_entries", "node {{node}}")]),
+            Panel("Replication lag", "bytes", &[("replication_lag_bytes", "node {{node}}")]),
             Panel("Lease remaining", "s", &[("lease_remaining_seconds", "{{instance}}")]),
             Panel(
                 "Elections and leases",

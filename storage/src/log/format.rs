@@ -175,6 +175,7 @@ pub(super) fn put_item(out: &mut Vec<u8>, item: &Item, segment: u64, base: u64, 
                 put_varint(out, entry.term);
                 put_varint(out, entry.data.len() as u64);
                 slots.push(Slot {
+                    bytes_before: 0,
                     segment,
                     offset: base + out.len() as u64,
                     len: entry.data.len(),
@@ -275,7 +276,7 @@ impl<'a> Reader<'a> {
             let len = usize::try_from(self.number()?).ok()?;
             let offset = (self.end - self.rest.len()) as u64;
             self.take(len.checked_add(ENTRY_CRC)?)?;
-            slots.push(Slot { segment: self.segment, offset, len, term, kind, data: None });
+            slots.push(Slot { segment: self.segment, offset, len, bytes_before: 0, term, kind, data: None });
         }
         Some(Stored::Entries { group, first, slots })
     }

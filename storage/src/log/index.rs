@@ -19,6 +19,8 @@ pub(super) struct Slot {
     /// File offset of the entry's checksum; its data follows.
     pub(super) offset: u64,
     pub(super) len: usize,
+    /// Bytes of its group's entries before it, counted from any of them. Set when it enters the index.
+    pub(super) bytes_before: u64,
     pub(super) term: u64,
     pub(super) kind: EntryKind,
     /// The data while it is in the cache.
@@ -59,6 +61,15 @@ impl Default for Group {
 impl Group {
     pub(super) fn slot(&self, index: u64) -> Option<&Slot> {
         self.slots.get(usize::try_from(index.checked_sub(self.first)?).ok()?)
+    }
+
+    /// Bytes of the entries behind `index` that are still there.
+    pub(super) fn bytes_after(&self, index: u64) -> u64 {
+        self.slot(self.first.max(index + 1)).map_or(0, |next| self.bytes_end() - next.bytes_before)
+    }
+
+    fn bytes_end(&self) -> u64 {
+        self.slots.back().map_or(0, |last| last.bytes_before + last.len as u64)
     }
 
     pub(super) fn first_segment(&self) -> Option<u64> {
@@ -178,7 +189,8 @@ impl Index {
     fn put_entries(&mut self, id: RangeId, first: u64, slots: impl Iterator<Item = Slot>) {
         self.cut_suffix(id, first);
         let group = self.groups.get_mut(&id).expect("cut_suffix made the group");
-        for slot in slots {
+        for mut slot in slots {
+            slot.bytes_before = group.bytes_end();
             *self.live.entry(slot.segment).or_default() += 1;
             group.state.last += 1;
             if slot.data.is_some() {

@@ -226,6 +226,11 @@ impl RaftLog {
         Ok(self.index.groups.get(&group).and_then(|known| known.term(index)))
     }
 
+    /// Bytes of data of a group's entries behind `index`, without the compacted ones.
+    pub fn bytes_after(&self, group: RangeId, index: u64) -> u64 {
+        self.index.groups.get(&group).map_or(0, |known| known.bytes_after(index))
+    }
+
     /// Lets entries up to and including `to_index` go. The engine must hold their effects durably.
     /// Files go once a later sync has made this durable. Going back is no error and does nothing.
     pub fn compact(&mut self, group: RangeId, to_index: u64) -> Result<()> {

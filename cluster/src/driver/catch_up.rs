@@ -1,0 +1,53 @@
+//! Which followers have caught up, so that commits would not wait for them if another node stopped.
+//!
+//! Neither entries nor bytes tell that: the same lag is a moment on one link and a minute on another. A follower is *in sync*
+//! while it holds all that was committed [`IN_SYNC_HEARTBEATS`] ago, and has *caught up* if it was in sync within
+//! [`CAUGHT_UP_FOR`]. The leader's heartbeats tell each follower whether it is in sync.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use super::Driver;
+use crate::NodeId;
+use crate::limits::{CAUGHT_UP_FOR, IN_SYNC_HEARTBEATS};
+use crate::transport::Line;
+
+/// Of the lease that this node has.
+#[derive(Default)]
+pub(super) struct CatchUp {
+    /// What was applied at the last heartbeats, oldest first. A stall of the leader's own does not age them.
+    history: VecDeque<Line>,
+    in_sync_at: BTreeMap<NodeId, Duration>,
+}
+
+impl CatchUp {
+    pub(super) fn has_caught_up(&self, node: NodeId) -> bool {
+        self.in_sync_at.contains_key(&node)
+    }
+}
+
+impl<W> Driver<W> {
+    /// To be called once for each heartbeat, with the followers that answer them.
+    pub(super) fn track_catch_up(&mut self, live: &[NodeId]) {
+        if self.lease().is_none() {
+            return;
+        }
+        if self.catch_up.history.len() > IN_SYNC_HEARTBEATS {
+            self.catch_up.history.pop_front();
+        }
+        self.catch_up.history.push_back(self.applied());
+        let holds_oldest = |node: &NodeId| self.holds(*node, &self.catch_up.history[0]);
+        let (in_sync, now) = (Vec::from_iter(live.iter().copied().filter(holds_oldest)), self.env.mono());
+        self.catch_up.in_sync_at.retain(|node, at| live.contains(node) && now < *at + CAUGHT_UP_FOR);
+        self.catch_up.in_sync_at.extend(in_sync.iter().map(|node| (*node, now)));
+        self.shared.liveness.set_in_sync(in_sync);
+    }
+
+    /// A range that has just been split off says nothing yet.
+    fn holds(&self, node: NodeId, line: &Line) -> bool {
+        line.iter().all(|(range, index)| {
+            let led = self.groups.get(range).filter(|group| group.leads());
+            led.is_none_or(|group| group.matched_by(node) >= Some(*index))
+        })
+    }
+}
