@@ -10,7 +10,7 @@ mod followers;
 mod logger;
 mod store;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use raft::eraftpb::{Entry, EntryType, HardState, Message};
 use raft::{Config, RawNode, StateRole};
@@ -80,6 +80,8 @@ pub(crate) struct Group<W> {
     unpersisted: Option<(u64, u64)>,
     /// The term that the log holds durably.
     durable_term: u64,
+    /// Messages with entries that have gone to each replica.
+    appends_sent: BTreeMap<NodeId, u64>,
 }
 
 /// What `collect` found to do for a group.
@@ -124,6 +126,7 @@ impl<W> Group<W> {
             queued: false,
             durable_term: raw.raft.term,
             raw,
+            appends_sent: BTreeMap::new(),
             splitting: false,
             waiting: VecDeque::new(),
             unpersisted: None,
@@ -200,6 +203,7 @@ impl<W> Group<W> {
             late: ready.take_persisted_messages(),
         };
         self.tell_cut(&mut collected.early);
+        self.number_heartbeats(&mut collected.early);
         if !self.is_term_durable() {
             collected.late.append(&mut collected.early);
         }

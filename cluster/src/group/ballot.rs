@@ -29,6 +29,9 @@ pub(super) struct Candidacy {
 impl<W> Group<W> {
     /// Steps a message of another replica. `stagger` keeps the candidacies of the nodes apart.
     pub(crate) fn receive(&mut self, message: Message, now: Duration, stagger: Duration) {
+        if self.is_stale_heartbeat_response(&message) {
+            return;
+        }
         let (from, raft) = (NodeId(message.from), &self.raw.raft);
         let before = (raft.term, raft.vote);
         let is_refusal = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;

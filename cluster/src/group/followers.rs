@@ -53,6 +53,29 @@ impl<W> Group<W> {
         }
     }
 
+    /// A heartbeat's context, which its response repeats, says how many appends have gone before it.
+    pub(super) fn number_heartbeats(&mut self, messages: &mut [Message]) {
+        for message in messages {
+            let sent = self.appends_sent.entry(NodeId(message.to)).or_default();
+            *sent += u64::from(!message.entries.is_empty());
+            if message.msg_type == MessageType::MsgHeartbeat {
+                message.context = sent.to_le_bytes().to_vec().into();
+            }
+        }
+    }
+
+    /// Raft takes every response to a heartbeat for a sign that the appends which it waits for are lost, and sends more. On
+    /// a slow link these pile up faster than they travel. Only a heartbeat that was sent behind them tells anything of them.
+    pub(super) fn is_stale_heartbeat_response(&self, message: &Message) -> bool {
+        let raft = &self.raw.raft;
+        let is_overtaken = |sent: &u64| message.context[..] != sent.to_le_bytes();
+        let is_append = |queued: &Message| queued.to == message.from && !queued.entries.is_empty();
+        message.msg_type == MessageType::MsgHeartbeatResponse
+            && raft.prs().get(message.from).is_some_and(Progress::is_paused)
+            && (self.appends_sent.get(&NodeId(message.from)).is_some_and(is_overtaken)
+                || raft.msgs.iter().any(is_append))
+    }
+
     /// Tells the replicas what is committed; their answers bring what was lost on its way again.
     pub(crate) fn ping(&mut self) {
         self.raw.ping();
