@@ -3,7 +3,8 @@
 //! One turn: events are stepped into their groups, what the groups want written is appended to the
 //! log (`append`), made durable by one sync for all groups, reported back; what became committed is
 //! applied to the engine as one batch (`apply`), and whoever waited is answered. `split` makes two ranges of one, `cut`
-//! lets old entries go. `open` brings a node back: engine, log and groups are compared and the log replayed.
+//! lets old entries go, sooner when the `disk` fills up. `open` brings a node back: engine, log and groups are compared and
+//! the log replayed.
 //!
 //! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
 //! after its followers (`follow_up`, `catch_up`) and who they are (`replicas`), and gives up when its entries do not reach them
@@ -21,6 +22,7 @@ mod append;
 mod apply;
 mod catch_up;
 mod cut;
+mod disk;
 mod elect;
 mod follow_up;
 mod install;
@@ -49,8 +51,10 @@ use crate::metrics::Counters;
 use crate::snapshot::{Inbox, Marks};
 use crate::transport::{Frame, Transport};
 use crate::{
-    Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, Result, Route, Term, Tso,
+    Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions, Result,
+    Route, Term, Tso,
 };
+pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
 pub use install::covers;
 use office::Office;
@@ -150,6 +154,8 @@ pub enum PlantedBug {
     CutAcrossLine,
     /// Ranges change their voters by way of one set of the old and the new ones.
     UnionOfVoters,
+    /// There is no reserve, and a full disk releases log only after a checkpoint.
+    TruncationNeedsCheckpoint,
 }
 
 /// What a driver is made of.
@@ -163,6 +169,8 @@ pub struct Parts {
     pub tso: Arc<Tso>,
     /// `None`: the node is alone.
     pub network: Option<Network>,
+    /// `None`: no disk space is held back.
+    pub reserve: Option<ReserveOptions>,
     /// Always `None` outside tests.
     pub planted: Option<PlantedBug>,
 }
@@ -217,6 +225,7 @@ pub struct Driver<W> {
     catch_up: catch_up::CatchUp,
     hunger: starve::Hunger,
     lines: cut::Lines,
+    disk: disk::DiskState,
     rest: rest::Rest,
     work: Work<W>,
     answers: Vec<(W, Result<Applied, ProposeError>)>,
@@ -287,6 +296,7 @@ impl<W> Driver<W> {
         let step = self.next_step();
         if matches!(step, Ok(Step::Refused) | Err(crate::Error::Storage(storage::Error::DiskFull { .. }))) {
             self.shared.liveness.lacks_room();
+            self.make_room()?;
         }
         step
     }
@@ -351,6 +361,7 @@ impl<W> Driver<W> {
 
     /// A proposal from above.
     fn offer(&mut self, term: Term, route: Route, command: Command, waiter: W) {
+        self.watch_disk();
         let any_term = self.planted == Some(PlantedBug::TermUnchecked);
         let names_files = matches!(&command, Command::Write(batch) if batch.is_load())
             && self.planted != Some(PlantedBug::FilesByName);
@@ -364,6 +375,7 @@ impl<W> Driver<W> {
                 ProposeError::RangeChanged
             }
             _ if !self.is_current(route) => ProposeError::RangeChanged,
+            _ if !self.disk.admits(&command) => ProposeError::DiskFull,
             Some(Lead::Served) => {
                 return self.propose(route.range, command, Origin::Client(waiter));
             }

@@ -94,7 +94,7 @@ pub enum ProposeError {
     /// The batch alone is above [`MAX_BATCH_BYTES`](crate::limits::MAX_BATCH_BYTES).
     #[error("write batch is larger than a raft entry may be")]
     TooLarge,
-    /// The device of the raft log is full.
+    /// The device of the raft log is full, here or on a voter that a commit needs.
     #[error("no space left on device for the raft log")]
     DiskFull,
     #[error("node is shutting down")]

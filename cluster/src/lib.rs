@@ -11,7 +11,7 @@
 //! 4. What a majority holds is applied to the engine as one batch, together with the applied index
 //!    (`driver::apply`); then the [`RangeHandler`] hears of it; then the proposer wakes.
 //! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable now and then; only up to
-//!    there is the log cut. A node that lacks what was cut gets a `snapshot`.
+//!    there is the log cut. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
 //! Every node holds every range, and one node leads them all under one `lease`, which rests on the promises of the others
 //! (`liveness`). `members` are the nodes, `placement` says which of them vote.
@@ -46,6 +46,7 @@ pub mod tso;
 mod command;
 mod group;
 mod placement;
+mod reserve;
 mod split;
 
 use storage::engine::RangeId;
@@ -60,6 +61,7 @@ pub use members::Members;
 pub use metrics::NodeMetrics;
 pub use node::{Leader, Node, NodeOptions, NodeStatus, Proposal};
 pub use ranges::{Ranges, Route, Spread};
+pub use reserve::ReserveOptions;
 pub use tso::Tso;
 
 /// A node of the cluster; never zero, and never given twice.

@@ -32,6 +32,12 @@ pub const TSO_PATIENCE: Duration = Duration::from_secs(10);
 pub const ENGINE_FULL_PAUSE: Duration = Duration::from_millis(200);
 /// How long proposals are refused after the log's device was full, before it is tried again.
 pub const LOG_FULL_PAUSE: Duration = Duration::from_millis(200);
+/// How often the free space of the disk is measured at least, while anything happens.
+pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a node whose disk is low tries a checkpoint, while its log has segments to release.
+pub const LOW_DISK_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a leader's disk is low before it transfers its leadership: releasing log may be enough.
+pub const LOW_DISK_TRANSFER_DELAY: Duration = Duration::from_secs(1);
 /// A full disk is logged so often at most.
 pub const TELL_FULL_EVERY: Duration = Duration::from_secs(10);
 /// Quiet time after which the last record of the log is sealed.

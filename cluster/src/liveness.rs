@@ -68,6 +68,7 @@ struct State {
     troubles: BTreeMap<NodeId, (Trouble, Duration)>,
     /// This node's disk counts as full until then.
     full_until: Duration,
+    has_low_disk: bool,
     /// Those whom a leader calls spare; and what the last one that served has called this node.
     spares: Vec<NodeId>,
     is_spare: bool,
@@ -243,6 +244,10 @@ impl Liveness {
         self.state.lock().full_until = self.env.mono() + FULL_FOR;
     }
 
+    pub(crate) fn set_low_disk(&self, is_low: bool) {
+        self.state.lock().has_low_disk = is_low;
+    }
+
     pub(crate) fn promise(&self) -> Promise {
         self.state.lock().promise
     }
@@ -274,7 +279,8 @@ impl Liveness {
         // A turn counts as long when a wait for the disk would.
         let is_busy = self.disk_stalls_at.load(SeqCst) <= nanos(now)
             || self.turn_stalls_at.load(SeqCst) <= nanos(now + TURN_STALL - SYNC_STALL);
-        if now < state.full_until { Some(Trouble::DiskFull) } else { is_busy.then_some(Trouble::Busy) }
+        let full = (now < state.full_until).then_some(Trouble::DiskFull);
+        full.or(state.has_low_disk.then_some(Trouble::DiskLow)).or(is_busy.then_some(Trouble::Busy))
     }
 
     fn send(&self, to: NodeId, pulse: Pulse) {

@@ -30,7 +30,7 @@ use crate::snapshot::Marks;
 use crate::transport::{Frame, Full};
 use crate::{
     Applied, Env, Error, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError, RangeHandler,
-    Ranges, Result, Seat, Tso,
+    Ranges, ReserveOptions, Result, Seat, Tso,
 };
 use checkpoint::Checkpointer;
 pub use leader::Leader;
@@ -45,6 +45,8 @@ pub struct NodeOptions {
     pub checkpoint_bytes: u64,
     /// `None`: it is alone.
     pub network: Option<Network>,
+    /// `None`: no disk space is held back.
+    pub reserve: Option<ReserveOptions>,
 }
 
 impl Default for NodeOptions {
@@ -53,6 +55,7 @@ impl Default for NodeOptions {
             node_id: NodeId::FOUNDER,
             checkpoint_bytes: crate::limits::CHECKPOINT_BYTES,
             network: None,
+            reserve: None,
         }
     }
 }
@@ -93,7 +96,7 @@ impl Node {
         log: RaftLog,
         env: Arc<dyn Env>,
     ) -> Result<Arc<Node>> {
-        let NodeOptions { node_id: id, checkpoint_bytes, network } = options;
+        let NodeOptions { node_id: id, checkpoint_bytes, network, reserve } = options;
         let (mailbox, has_network) = (Arc::new(Mailbox::default()), network.is_some());
         let bell = Arc::clone(&mailbox);
         let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
@@ -106,6 +109,7 @@ impl Node {
             env: Arc::clone(&env),
             tso: Arc::clone(&tso),
             network,
+            reserve,
             planted: None,
         })?;
         let shared = driver.shared().clone();

@@ -62,12 +62,21 @@ pub enum Pulse {
     Trouble(Trouble),
 }
 
-/// What keeps a node from taking entries that reach it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What keeps a node from taking entries that reach it, or soon will; the worst comes last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trouble {
     /// Its loop waits for the disk, or is in a long turn.
     Busy,
+    /// It writes into its reserve.
+    DiskLow,
     DiskFull,
+}
+
+impl Trouble {
+    /// Whether an operator would call the disk full.
+    pub fn is_disk_space(self) -> bool {
+        self != Trouble::Busy
+    }
 }
 
 /// The queue towards a node has no room: the frames are dropped, raft sends them again.

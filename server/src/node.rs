@@ -19,8 +19,9 @@ use cluster::driver::Network;
 use cluster::members::Profile;
 use cluster::net::{self, Entrance, Identity, Net};
 use cluster::snapshot::Inbox;
-use cluster::{Env, NodeId, NodeOptions, SystemEnv};
+use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use std::net::{SocketAddr, TcpListener};
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 use storage::engine::AnyEngine;
@@ -32,6 +33,9 @@ use txn::Limits;
 /// More than this in one write buffer makes nothing faster.
 const MOST_OF_ONE_TRANSACTION: usize = 64 << 20;
 const LOG: &str = "log";
+/// The reserve on the disk has room for a checkpoint, which writes the memtables; of a small disk it takes this part at most.
+const RESERVE_BYTES: RangeInclusive<usize> = 64 << 20..=256 << 20;
+const MAX_RESERVE_PART: u64 = 10;
 
 /// See the module.
 pub(crate) struct Node {
@@ -64,7 +68,8 @@ impl Node {
         let store = Arc::new(Store::open(&dir)?);
         let (env, budget) = (Arc::new(SystemEnv::default()), Budget::of(config));
         let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FOUNDER);
-        let (mut options, mut net) = (NodeOptions { node_id, ..NodeOptions::default() }, None);
+        let reserve = reserve(&dir, &budget.engine).map_err(|e| e.to_string())?;
+        let (mut options, mut net) = (NodeOptions { node_id, reserve, ..NodeOptions::default() }, None);
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
             let entered = enter(&dir, cluster, ports, env.clone()).await.map_err(|e| e.to_string())?;
             store.joins().map_err(|e| e.to_string())?;
@@ -124,6 +129,13 @@ async fn enter(
         )));
     }
     Net::new(identity, &entrance, inbox(dir))
+}
+
+/// `None`: the file system does not tell its size.
+fn reserve(dir: &Path, engine: &HybridOptions) -> storage::Result<Option<ReserveOptions>> {
+    let wanted = engine.lsm.write_buffer_bytes.clamp(*RESERVE_BYTES.start(), *RESERVE_BYTES.end()) as u64;
+    let bytes = wanted.min(RealVfs.room(dir)?.total / MAX_RESERVE_PART);
+    Ok((bytes > 0).then(|| ReserveOptions { vfs: Arc::new(RealVfs), dir: dir.to_owned(), bytes }))
 }
 
 pub(crate) fn inbox(dir: &Path) -> Inbox {

@@ -42,7 +42,17 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
     let tso = Arc::new(Tso::new(env.clone(), Box::new(|| {})));
     let network =
         Some(Network { transport: Arc::new(Offline), inbox: inbox(dir), replace_after: REPLACE_AFTER });
-    let parts = Parts { node, engine, log, handler: Arc::new(NoHandler), env, tso, network, planted: None };
+    let parts = Parts {
+        node,
+        engine,
+        log,
+        handler: Arc::new(NoHandler),
+        env,
+        tso,
+        network,
+        reserve: None,
+        planted: None,
+    };
     let driver = Driver::<()>::open(parts).map_err(failed)?;
     print(&report(node, &driver.survey().map_err(failed)?));
     if !options.accept_data_loss {

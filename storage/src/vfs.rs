@@ -2,7 +2,7 @@
 //!
 //! `real` is the operating system; `sim` keeps files in memory and loses, tears and refuses what a
 //! real disk may lose, tear and refuse, repeatable from a seed. `memory` is one file on its way to or from elsewhere.
-//! `room` is what a real disk has left.
+//! `room` is what a disk has left.
 //!
 //! What callers may rely on, in both:
 //! 1. Written bytes are durable after [`VfsFile::sync_data`] returned `Ok`, nothing before.
@@ -42,6 +42,8 @@ pub trait Vfs: Send + Sync + 'static {
     fn list(&self, dir: &Path) -> Result<Vec<String>>;
     /// Makes the names in a directory durable.
     fn sync_dir(&self, dir: &Path) -> Result<()>;
+    /// Size and free space of the file system that a directory is on.
+    fn room(&self, dir: &Path) -> Result<Room>;
     /// Takes the exclusive lock file `path` (created when missing) until the guard drops or the
     /// process ends; [`Error::InUse`] when another holder has it.
     fn lock(&self, path: &Path) -> Result<DirLock>;

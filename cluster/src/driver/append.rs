@@ -109,7 +109,11 @@ impl<W> Driver<W> {
         if self.planted == Some(PlantedBug::SentBeforeRefused) {
             self.send(&mut task.early);
         }
-        let appended = self.log.lock().append(&task.to_batch());
+        let batch = task.to_batch();
+        let mut appended = self.log.lock().append(&batch);
+        if matches!(appended, Err(storage::Error::DiskFull { .. })) && self.make_room()? {
+            appended = self.log.lock().append(&batch);
+        }
         match appended {
             Ok(()) => {}
             Err(storage::Error::DiskFull { .. }) => {
@@ -118,8 +122,9 @@ impl<W> Driver<W> {
             }
             Err(e) => return Err(e.into()),
         }
-        let entries = task.entries.iter().map(|(_, entries)| entries.len() as u64).sum();
-        Counters::add(&self.shared.counters.entries, entries);
+        let entries = task.entries.iter().flat_map(|(_, entries)| entries);
+        Counters::add(&self.shared.counters.entries, entries.clone().count() as u64);
+        self.disk.logged_bytes += entries.map(|entry| entry.data.len() as u64).sum::<u64>();
         self.send(&mut task.early);
         match self.planted {
             Some(PlantedBug::AnswerBeforeSync) => self.answer_early(),

@@ -12,10 +12,10 @@ use std::collections::BTreeMap;
 use storage::engine::RangeId;
 
 use super::{Driver, PlantedBug};
-use crate::Result;
 use crate::group::Group;
 use crate::limits::{MAX_KEPT_BYTES, TELL_FULL_EVERY};
 use crate::transport::{Frame, Line};
+use crate::{NodeId, Result};
 
 /// A restart forgets them: the next one comes with the leader's next look at its followers.
 #[derive(Default)]
@@ -24,6 +24,15 @@ pub(super) struct Lines {
     reached: BTreeMap<RangeId, u64>,
     /// The one that it is on its way to. Later ones are passed over, or a node that lags would never reach any.
     next: Option<Line>,
+}
+
+/// The replicas for which entries are kept: the less room, the fewer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum KeepFor {
+    All,
+    Live,
+    CaughtUp,
+    Nobody,
 }
 
 impl<W> Driver<W> {
@@ -44,20 +53,24 @@ impl<W> Driver<W> {
         self.pass_line();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get(&range) else { continue };
+            // A full disk may have stopped a turn of which the engine holds a part.
+            let durable = durable.min(group.applied_index());
             let line = match self.planted {
                 Some(PlantedBug::CutAcrossLine) => u64::MAX,
                 _ if group.is_only_voter() => u64::MAX,
                 _ => self.lines.reached.get(&range).copied().unwrap_or(0),
             };
-            let unneeded = self.needed_from(group, false);
+            let keep_for = match pressed.contains(&range) || self.disk.is_tight {
+                _ if was_full || bytes > MAX_KEPT_BYTES => KeepFor::Nobody,
+                _ if self.disk.is_low() => KeepFor::CaughtUp,
+                true => KeepFor::Live,
+                false => KeepFor::All,
+            };
+            let unneeded = self.needed_from(group, KeepFor::All);
             let to = match self.planted {
                 Some(PlantedBug::CutToApplied) => group.applied_index(),
                 _ if group.is_alone() => durable,
-                _ if was_full || bytes > MAX_KEPT_BYTES => durable.min(unneeded.max(line)),
-                _ if pressed.contains(&range) => {
-                    durable.min(unneeded.max(line.min(self.needed_from(group, true))))
-                }
-                _ => durable.min(unneeded),
+                _ => durable.min(unneeded.max(line.min(self.needed_from(group, keep_for)))),
             };
             self.cut(range, to)?;
         }
@@ -98,15 +111,20 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Others may need the entries behind this one. When the log is too long only those count who can be heard.
-    fn needed_from(&self, group: &Group<W>, is_pressed: bool) -> u64 {
+    /// These replicas may need the entries behind this one. A follower knows only what all of them hold.
+    fn needed_from(&self, group: &Group<W>, keep_for: KeepFor) -> u64 {
         if !group.leads() {
-            return if is_pressed { u64::MAX } else { group.kept };
+            return if keep_for == KeepFor::All { group.kept } else { u64::MAX };
         }
-        let needs = group.matched().filter_map(|(node, matched)| match self.transfers.get(&node) {
-            Some(transfer) => Some(matched.max(transfer.index_of(group.range))),
-            None => (!is_pressed || self.is_live(node)).then_some(matched),
-        });
+        let counts = |(node, _): &(NodeId, u64)| match keep_for {
+            KeepFor::All => true,
+            KeepFor::Live => self.is_live(*node) || self.transfers.contains_key(node),
+            KeepFor::CaughtUp => self.catch_up.has_caught_up(*node),
+            KeepFor::Nobody => false,
+        };
+        let in_snapshot =
+            |node| self.transfers.get(&node).map_or(0, |transfer| transfer.index_of(group.range));
+        let needs = group.matched().filter(counts).map(|(node, matched)| matched.max(in_snapshot(node)));
         needs.min().unwrap_or(u64::MAX)
     }
 

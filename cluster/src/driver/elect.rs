@@ -41,6 +41,8 @@ impl<W> Driver<W> {
             // This node has stood still, and its leader may have, too.
             self.with_group(META, |meta| meta.hold_back(now + BEAT_EVERY));
         }
+        self.watch_disk();
+        self.transfer_leadership_if_low(now);
         if !self.shared.liveness.leads() {
             self.give_way_if_in_office();
         }
@@ -132,7 +134,8 @@ impl<W> Driver<W> {
             (Some(*id) != promise.successor, Some(*id) == promise.to, self.unwillingness(*id), *id)
         });
         let rank = order.iter().position(|id| *id == self.node).unwrap_or(order.len());
-        let is_reluctant = now < self.timers.reluctant_until || self.unwillingness(self.node) > 0;
+        let is_reluctant =
+            now < self.timers.reluctant_until || self.unwillingness(self.node) > 0 || self.disk.is_low();
         let is_named = promise.successor == Some(self.node);
         let reasons = u32::from(is_reluctant && !is_named) + u32::from(self.is_left_behind());
         RANK_DELAY * rank as u32 + RELUCTANCE * reasons

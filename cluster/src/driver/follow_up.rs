@@ -70,7 +70,7 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn has_full_disk(&self, node: NodeId) -> bool {
-        self.shared.liveness.trouble(node) == Some(Trouble::DiskFull)
+        self.shared.liveness.trouble(node).is_some_and(Trouble::is_disk_space)
     }
 
     /// Whether a snapshot is on its way to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
@@ -100,6 +100,7 @@ impl<W> Driver<W> {
         let others: Vec<NodeId> = others.filter(|id| *id != self.node).collect();
         let live: Vec<NodeId> = others.iter().copied().filter(|id| self.is_live(*id)).collect();
         self.track_catch_up(&live);
+        self.watch_disks_of_voters();
         let followers: Followers = others.into_iter().map(|id| (id, self.follower(id))).collect();
         for range in self.ranges_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
             self.with_group(range, Group::ping);

@@ -10,7 +10,8 @@ use raft::eraftpb::ConfState;
 use storage::engine::{Engine as _, RangeId, Snapshot as _};
 use storage::log::{GroupState, HardState, LogBatch};
 
-use super::{Driver, Office, Parts, Shared, Work};
+use super::disk::DiskState;
+use super::{Driver, Office, Parts, PlantedBug, Shared, Work};
 use crate::group::{Group, GroupLog, to_raft};
 use crate::keys::{self, FIRST_DATA, META};
 use crate::limits::REPLAY_CHUNK_BYTES;
@@ -20,7 +21,8 @@ impl<W> Driver<W> {
     /// Opens what is on the disk; on an empty one the founder makes the first two groups. Reads the whole
     /// unapplied log. Nothing is led before a tick and some turns.
     pub fn open(parts: Parts) -> Result<Driver<W>> {
-        let Parts { node, engine, log, handler, env, tso, network, planted } = parts;
+        let Parts { node, engine, log, handler, env, tso, network, reserve, planted } = parts;
+        let reserve = reserve.filter(|_| planted != Some(PlantedBug::TruncationNeedsCheckpoint));
         let transport = network.as_ref().map(|network| network.transport.clone());
         let shared = Arc::new(Shared {
             ranges: Default::default(),
@@ -45,6 +47,7 @@ impl<W> Driver<W> {
             catch_up: Default::default(),
             hunger: Default::default(),
             lines: Default::default(),
+            disk: DiskState::new(reserve),
             rest: Default::default(),
             work: Work::default(),
             answers: vec![],

@@ -10,7 +10,7 @@
 //! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock, spare, in sync (1 if it is missing) |
 //! | | 1 support | term, nanoseconds sent, blank, wall clock |
 //! | | 2 release | term, successor or 0 |
-//! | | 3 trouble | 0 busy, 1 disk full |
+//! | | 3 trouble | 0 busy, 1 disk full; whether the reserve still takes entries (0 if it is missing) |
 //!
 //! A reader ignores what follows the numbers of a pulse that it knows: that is how nodes of two versions get along.
 //! Hellos and requests are JSON; the chunks of a snapshot are write batches. Among frames and pulses there are empty
@@ -128,7 +128,9 @@ pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
         Pulse::Release { term, successor } => {
             put_numbers(out, &[2, term, successor.map_or(0, |node| node.0)])
         }
-        Pulse::Trouble(trouble) => put_numbers(out, &[3, trouble as u64]),
+        Pulse::Trouble(trouble) => {
+            put_numbers(out, &[3, trouble.is_disk_space().into(), (trouble == Trouble::DiskLow).into()])
+        }
     }
 }
 
@@ -217,11 +219,12 @@ impl Reader {
     fn pulse(&mut self) -> Option<Pulse> {
         let kind = self.number()?;
         if kind == 3 {
-            let told = self.number()?;
-            return [Trouble::Busy, Trouble::DiskFull]
-                .into_iter()
-                .find(|t| *t as u64 == told)
-                .map(Pulse::Trouble);
+            return match (self.number()?, self.number()) {
+                (0, _) => Some(Pulse::Trouble(Trouble::Busy)),
+                (1, Some(1)) => Some(Pulse::Trouble(Trouble::DiskLow)),
+                (1, _) => Some(Pulse::Trouble(Trouble::DiskFull)),
+                _ => None,
+            };
         }
         let term = self.number()?;
         if kind == 2 {
@@ -289,6 +292,7 @@ mod tests {
                 is_in_sync: false,
                 wall_millis: 9,
             },
+            Pulse::Trouble(Trouble::DiskLow),
             Pulse::Trouble(Trouble::DiskFull),
             Pulse::Support { term: 3, sent, is_blank: true, wall_millis: 9 },
             Pulse::Release { term: 3, successor: None },

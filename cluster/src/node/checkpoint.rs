@@ -7,7 +7,7 @@ use storage::engine::{AnyEngine, Engine as _, RangeId};
 
 use super::mailbox::Mailbox;
 use crate::Result;
-use crate::driver::{Event, Shared};
+use crate::driver::{Event, Shared, durable_indexes};
 use crate::limits::CHECKPOINT_EVERY;
 use crate::metrics::Counters;
 
@@ -57,7 +57,7 @@ impl Checkpointer {
         }
     }
 
-    /// The log's device is full: a checkpoint lets old segments go.
+    /// The log's device is full, or nearly: a checkpoint lets old segments go.
     pub(super) fn hurry(&self) {
         self.due.lock().now = true;
         self.bell.notify_one();
@@ -72,13 +72,7 @@ impl Checkpointer {
     pub(super) fn checkpoint(&self) -> Result<Vec<(RangeId, u64)>> {
         self.engine.checkpoint()?;
         Counters::add(&self.shared.counters.checkpoints, 1);
-        let mut durable = vec![];
-        for (range, _) in self.engine.ranges()? {
-            if let Some(state) = self.engine.persisted(range)? {
-                durable.push((range, state.applied));
-            }
-        }
-        Ok(durable)
+        durable_indexes(&self.engine)
     }
 
     pub(super) fn run(&self) -> Result<()> {

@@ -59,9 +59,9 @@ impl Node {
         self.liveness().is_caught_up()
     }
 
-    /// Whether its log or its engine has just found no room.
+    /// Whether its disk has nothing left but the reserve, or not even that.
     pub fn has_full_disk(&self) -> bool {
-        self.liveness().trouble(self.id) == Some(Trouble::DiskFull)
+        self.liveness().trouble(self.id).is_some_and(Trouble::is_disk_space)
     }
 }
 
@@ -77,7 +77,7 @@ fn node_status(node: &Node, member: &Member, leader: Option<NodeId>) -> NodeStat
         _ => "changing",
     };
     let follower = node.followers().get(&id).copied();
-    let disk_full = node.liveness().trouble(id) == Some(Trouble::DiskFull);
+    let disk_full = node.liveness().trouble(id).is_some_and(Trouble::is_disk_space);
     let (live, lag, clock_offset_ms) = match follower {
         _ if id == node.id() => (Some(true), (leader == Some(id)).then_some(0), Some(0)),
         Some(follower) => (

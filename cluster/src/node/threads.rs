@@ -182,6 +182,9 @@ impl Loop {
         }
         self.mailbox.set_engine_full(false);
         self.answer();
+        if self.driver.take_checkpoint_request() {
+            self.checkpointer.hurry();
+        }
         let bytes = self.driver.take_applied_bytes();
         self.checkpointer.applied(bytes, || self.driver.log_pressure());
         Ok(())

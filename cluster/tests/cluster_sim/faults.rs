@@ -96,6 +96,7 @@ impl World {
         self.net.cut.clear();
         self.net.muffled.clear();
         self.net.skewed.clear();
+        self.net.slow.clear();
         self.net.weather = Weather::default();
         for node in self.nodes() {
             let host = self.host(node);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster::driver::{Driver, Event, Network, Parts, Step};
 use cluster::snapshot::{Inbox, Marks};
-use cluster::{Error, Lease, NodeId, RangeHandler, Seat, Tso};
+use cluster::{Error, Lease, NodeId, RangeHandler, ReserveOptions, Seat, Tso};
 use parking_lot::Mutex;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
@@ -21,6 +21,9 @@ use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Small, so that logs are cut and followers need snapshots.
 const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
+pub(crate) const RESERVE_BYTES: u64 = LOG.segment_bytes;
+/// A disk that has room for the reserve and two segments, and not for all the log that a node would like to keep.
+pub(crate) const SMALL_DISK_BYTES: u64 = LOG.max_bytes + RESERVE_BYTES / 2;
 const REPLACE_AFTER: Duration = Duration::from_secs(3);
 
 /// Who waits for the loop.
@@ -125,6 +128,11 @@ impl Host {
         self.engine.ranges().expect("memory does not fail")
     }
 
+    /// The engine lies in memory, but a checkpoint needs room as if it wrote to the disk.
+    pub(crate) fn can_checkpoint(&self) -> bool {
+        self.faults.space.is_none_or(|space| self.vfs.used() + RESERVE_BYTES / 2 <= space)
+    }
+
     /// Makes the engine durable, and answers how far.
     pub(crate) fn checkpoint(&self) -> Vec<(RangeId, u64)> {
         self.engine.checkpoint().expect("memory does not fail");
@@ -196,6 +204,11 @@ impl World {
                 inbox: host.inbox(),
                 replace_after: REPLACE_AFTER,
             }),
+            reserve: Some(ReserveOptions {
+                vfs: Arc::new(host.vfs.clone()),
+                dir: "/".into(),
+                bytes: RESERVE_BYTES,
+            }),
             planted,
         })?;
         host.starts += 1;
@@ -235,6 +248,7 @@ impl World {
         }
         self.tell(format_args!("node {} ends: {ending:?}, for {} ms", node.0, down_for / MS));
         if let Some(process) = self.host(node).process.take() {
+            self.availability.excuse(node);
             self.count_end(&process, ending);
         }
         // An engine may have made any prefix of its batches durable by itself.

@@ -3,7 +3,8 @@
 //!
 //! `world` is true time and what is due. A `host` runs a process, whose loop takes its `turn`s and waits for its disk; the
 //! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the
-//! members, `faults` break things; `runs` and `recovery` are the courses, the `report` counts. `ledger` and `checks` hold:
+//! members, `faults` break things; `runs`, `repairs` and `recovery` are the courses, the `report` counts. `ledger`, `checks`
+//! and `availability` hold:
 //!
 //! | | |
 //! |---|---|
@@ -15,6 +16,7 @@
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
 //! | I14 | A follower that has reached marks holds all that they name. |
+//! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 //!
 //! After each storm every range commits again, often with one node still away; in the end all members hold the same and
 //! the votes are where they belong. No node stops but by a fault that was put in.
@@ -22,6 +24,7 @@
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
 //! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` tells every fault and message.
 
+mod availability;
 mod checks;
 #[path = "../sim/clock.rs"]
 mod clock;
@@ -32,6 +35,7 @@ mod load;
 mod net;
 mod operator;
 mod recovery;
+mod repairs;
 mod report;
 mod runs;
 mod transfer;
@@ -150,6 +154,31 @@ fn followers_that_have_cut_their_logs_elect_a_leader() {
 }
 
 #[test]
+fn a_healthy_majority_commits_throughout_repairs() {
+    let checks = passes(seeds(1), World::repairs);
+    eprintln!(
+        "{} seeds, {} checks of liveness with a voter missing",
+        checks.len(),
+        checks.iter().sum::<u64>()
+    );
+    assert!(checks.iter().all(|count| *count > 0), "each seed puts the majority to the test");
+}
+
+#[test]
+fn repairs_that_stop_commits_are_caught() {
+    for bug in [PlantedBug::UnionOfVoters, PlantedBug::TruncationNeedsCheckpoint] {
+        caught_in(World::repairs, bug, &["L1"]);
+    }
+}
+
+#[test]
+fn commits_do_not_wait_for_a_follower_that_is_ready() {
+    let times = Times(passes(seeds(2), World::stop_others_when_ready));
+    eprintln!("the next commit after others were stopped: {times}");
+    assert!(times.percentile(100) <= SECOND, "{times}");
+}
+
+#[test]
 fn an_idle_cluster_rests() {
     passes(seeds(CALM_PART), |world| {
         world.found()?;
@@ -171,9 +200,13 @@ fn one_node_is_recovered_alone_and_others_join_it() {
     });
 }
 
-/// One of the first seeds must break a promise, and say so in one of these words.
 fn caught(bug: PlantedBug, words: &[&str]) {
-    let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, Some(bug), World::storms).err());
+    caught_in(World::storms, bug, words);
+}
+
+/// One of the first seeds must break a promise, and say so in one of these words.
+fn caught_in<T>(course: fn(&mut World) -> Verdict<T>, bug: PlantedBug, words: &[&str]) {
+    let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, Some(bug), course).err());
     let found = broken.find(|why| words.iter().any(|word| why.contains(word)));
     eprintln!("{bug:?}: {}", found.unwrap_or_else(|| panic!("{bug:?} was not seen in {BUG_SEEDS} seeds")));
 }

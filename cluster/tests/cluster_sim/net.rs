@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use storage::engine::RangeId;
 
 use crate::report::Tally;
-use crate::world::{Due, MS, Pid, Verdict, World};
+use crate::world::{Due, MS, Pid, SECOND, Verdict, World};
 
 #[derive(Clone)]
 enum Payload {
@@ -55,7 +55,7 @@ impl Transport for Wire {
 }
 
 /// In percent of the packets.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Weather {
     pub(crate) dropped: u64,
     pub(crate) delayed: u64,
@@ -72,12 +72,21 @@ pub(crate) struct Net {
     pub(crate) muffled: BTreeSet<(NodeId, NodeId)>,
     /// A node hears nothing of a range, and so falls behind in that one alone.
     pub(crate) skewed: BTreeSet<(NodeId, RangeId)>,
+    /// Bytes a second that reach a node, of frames and of snapshots.
+    pub(crate) slow: BTreeMap<NodeId, u64>,
     /// Packets of frames that have been sent.
     pub(crate) frames: u64,
     /// Snapshots, by sender and receiver, for whose installation the sender waits.
     pub(crate) installs: Vec<(Pid, Pid)>,
     /// When the last packet of a connection arrives; pulses have their own.
     busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
+}
+
+impl Net {
+    /// How long so many bytes take on the link to a node.
+    pub(crate) fn transmission_time(&self, to: NodeId, bytes: usize) -> u64 {
+        self.slow.get(&to).map_or(0, |rate| bytes as u64 * SECOND / rate)
+    }
 }
 
 impl World {
@@ -125,8 +134,14 @@ impl World {
             micros += self.random(MS..400 * MS);
         }
         let connection = (packet.from, packet.to, matches!(packet.payload, Payload::Pulse(_)));
+        let transmission = match &packet.payload {
+            Payload::Frames(frames) => {
+                self.net.transmission_time(packet.to, frames.iter().map(Frame::bytes).sum())
+            }
+            Payload::Pulse(_) => 0,
+        };
         let at = self.net.busy_until.entry(connection).or_default();
-        *at = (self.now + micros).max(*at);
+        *at = (self.now + micros).max(*at) + transmission;
         let micros = *at - self.now;
         self.after(micros, Due::Arrive(packet));
     }

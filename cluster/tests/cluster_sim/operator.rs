@@ -25,11 +25,13 @@ pub(crate) struct Operator {
     changing: Vec<(Pid, Term)>,
     /// A voter that is gone for good, until it has lost its vote.
     dead_voter: Option<NodeId>,
+    /// A member that is to be decommissioned, once its replacement has joined.
+    pub(crate) leaver: Option<NodeId>,
 }
 
 impl Operator {
     pub(crate) fn new(nodes: usize, has_zones: bool) -> Operator {
-        Operator { nodes, has_zones, changing: vec![], dead_voter: None }
+        Operator { nodes, has_zones, changing: vec![], dead_voter: None, leaver: None }
     }
 }
 
@@ -64,11 +66,15 @@ impl World {
         let has_left = |member: &&Member| {
             member.state == MemberState::Decommissioning && ranges.values().all(|r| !r.has_replica(member.id))
         };
-        let staying = members.values().filter(|m| m.state.stays() && !self.is_gone(m.id)).count();
+        let leaves = |node| self.operator.leaver == Some(node);
+        let staying =
+            members.values().filter(|m| m.state.stays() && !self.is_gone(m.id) && !leaves(m.id)).count();
         // While a dead node is a member the voters do not become fewer, which may hold up a decommissioning.
         let is_written_off = |member: &&Member| {
             let is_due = self.storm_until <= self.now && self.operator.dead_voter.is_none();
-            is_due && member.state.stays() && self.is_gone(member.id) && staying >= LEAST_NODES
+            let is_replaced = leaves(member.id) && staying >= self.operator.nodes;
+            member.state.stays()
+                && (is_replaced || is_due && self.is_gone(member.id) && staying >= LEAST_NODES)
         };
         if let Some(member) = members.values().find(has_left) {
             self.store(Tally::Removal, Member { state: MemberState::Removed, ..member.clone() })?;

@@ -35,7 +35,7 @@ impl World {
         match (transfer.import.take(), receiver.filter(|_| is_open)) {
             (None, Some(pid)) if self.is_wanted(pid, &transfer.export) => {
                 match self.host(to).inbox().receive() {
-                    Ok(import) => self.go_on(transfer, pid, import),
+                    Ok(import) => self.go_on(transfer, pid, import, 0),
                     Err(error) => return self.import_failed(from, pid, &error),
                 }
             }
@@ -53,18 +53,19 @@ impl World {
             && self.process(pid).is_some_and(|p| !p.is_importing)
     }
 
-    fn go_on(&mut self, mut transfer: Box<Transfer>, pid: Pid, import: Import) {
+    fn go_on(&mut self, mut transfer: Box<Transfer>, pid: Pid, import: Import, bytes: usize) {
         self.process(pid).expect("it was just looked at").is_importing = true;
         transfer.import = Some((pid, import));
         let longest = if self.now < self.storm_until && self.chance(20) { SECOND } else { 30 * MS };
-        self.within(MS..longest, Due::Transfer(transfer));
+        let transmission = self.net.transmission_time(pid.node, bytes);
+        self.within(transmission + MS..transmission + longest, Due::Transfer(transfer));
     }
 
     fn chunk(&mut self, mut transfer: Box<Transfer>, pid: Pid, mut import: Import) -> Verdict {
         let from = transfer.from;
         match transfer.export.next_chunk().expect("memory does not fail") {
             Some(chunk) => match import.add(&chunk) {
-                Ok(()) => self.go_on(transfer, pid, import),
+                Ok(()) => self.go_on(transfer, pid, import, chunk.as_bytes().len()),
                 Err(error) => return self.import_failed(from, pid, &error),
             },
             None => {
@@ -83,6 +84,7 @@ impl World {
 
     /// A process goes on after a full disk.
     fn import_failed(&mut self, from: Pid, pid: Pid, error: &cluster::Error) -> Verdict {
+        self.availability.excuse(pid.node);
         if !matches!(error, cluster::Error::Storage(storage::Error::DiskFull { .. })) {
             self.fail(pid.node, error)?;
         }

@@ -108,6 +108,9 @@ impl World {
         }
         let step = step.expect("errors have returned");
         process.turn = Some(step).filter(|step| *step != Step::Idle);
+        if step == Step::Idle && process.driver.take_checkpoint_request() {
+            self.checkpoint(pid);
+        }
         self.observe(pid)?;
         if self.host(pid.node).vfs.crashed() {
             return self.end(pid.node, Ending::PowerCut, 50 * MS).map(|()| None);
@@ -145,6 +148,9 @@ impl World {
     }
 
     pub(crate) fn checkpoint(&mut self, pid: Pid) {
+        if !self.host(pid.node).can_checkpoint() {
+            return;
+        }
         let durable = self.host(pid.node).checkpoint();
         self.count(Tally::Checkpoint);
         self.within(100..50 * MS, Due::Post(pid, Event::Durable(durable)));

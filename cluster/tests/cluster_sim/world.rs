@@ -9,6 +9,7 @@ use cluster::driver::{Event, PlantedBug};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
+use crate::availability::Availability;
 use crate::faults::Fault;
 use crate::host::{Host, Process, Waiter};
 use crate::ledger::Ledger;
@@ -54,6 +55,7 @@ pub(crate) struct World {
     pub(crate) load: Load,
     pub(crate) operator: Operator,
     pub(crate) ledger: Ledger,
+    pub(crate) availability: Availability,
     pub(crate) report: Report,
     /// Faults begin until then.
     pub(crate) storm_until: u64,
@@ -101,6 +103,7 @@ impl World {
             load: Load::default(),
             operator: Operator::new(nodes, seed.is_multiple_of(3)),
             ledger: Ledger::default(),
+            availability: Availability::default(),
             report: Report::default(),
             storm_until: 0,
             agenda: Agenda::default(),
@@ -158,7 +161,7 @@ impl World {
             Due::Arrive(packet) => self.arrive(packet),
             Due::Transfer(transfer) => self.transfer(transfer),
             Due::Load => self.work(),
-            Due::Upkeep => self.upkeep(),
+            Due::Upkeep => self.check_liveness().and_then(|()| self.upkeep()),
             Due::Fault(fault) => self.strike(fault),
         }
     }

@@ -11,7 +11,7 @@ use cluster::limits::REPLACE_AFTER;
 use cluster::members::Profile;
 use cluster::net::{self, Entrance, Host, Link, Net, Operator, Security};
 use cluster::snapshot::Inbox;
-use cluster::{Leader, Node, NodeOptions, SystemEnv};
+use cluster::{Leader, Node, NodeOptions, ReserveOptions, SystemEnv};
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Space, WriteBatch};
 use storage::log::{LogOptions, RaftLog};
@@ -23,6 +23,7 @@ use crate::proxy::Proxy;
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Small, so that a full disk is met soon.
 const LOG: LogOptions = LogOptions { segment_bytes: 64 << 10, cache_bytes: 64 << 10, max_bytes: 64 << 20 };
+const RESERVE_BYTES: u64 = 256 << 10;
 
 /// The name of a version, and the stored forms that it knows.
 pub(crate) type Version = (&'static str, &'static [&'static str]);
@@ -112,14 +113,17 @@ impl Machine {
                 knows,
                 ..Profile::default()
             },
-            join: join.into_iter().collect(),
+            join: join.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect(),
             security: Security::Insecure,
             env: env.clone(),
         };
         let inbox = Inbox { vfs: Arc::new(self.disk.clone()), dir: "/inbox".into() };
         let net = Net::new(run(net::enter(&entrance, &port))?, &entrance, inbox.clone())?;
         let network = Some(Network { transport: net.clone(), inbox, replace_after: REPLACE_AFTER });
-        let options = NodeOptions { node_id: net.identity().id(), network, ..NodeOptions::default() };
+        let reserve =
+            Some(ReserveOptions { vfs: Arc::new(self.disk.clone()), dir: "/".into(), bytes: RESERVE_BYTES });
+        let options =
+            NodeOptions { node_id: net.identity().id(), network, reserve, ..NodeOptions::default() };
         let log = RaftLog::open(Arc::new(self.disk.clone()), Path::new("/log"), LOG).unwrap();
         let node = Node::start(options, self.engine.clone(), log, env).unwrap();
         net.serve(&node, port, Box::new(NoClients));

@@ -1,6 +1,7 @@
 //! Nodes with their real threads and connections in one process, for what the simulator's network stands in for. Each runs
 //! on a `machine` behind a `proxy`.
 
+mod full_disks;
 mod machine;
 mod proxy;
 
@@ -68,6 +69,38 @@ fn a_node_that_replaces_a_lost_one_is_settled_when_it_votes_and_a_spare_one_with
     spare.start(NEW, Some(all[0].address())).unwrap();
     comes("the place of the spare", || spare.node().is_settled().then_some(()));
     assert!(!spare.votes());
+}
+
+#[test]
+fn a_follower_that_returns_is_settled_only_when_it_has_caught_up() {
+    let mut all = three([NEW; 3]);
+    let (at, leader) = leader(&all);
+    let behind = &mut all[(at + 1) % 3];
+    behind.stop();
+    write(&leader).unwrap();
+    behind.proxy.hang_all_links();
+    behind.start(NEW, None).unwrap();
+    let status = || leader.status().into_iter().find(|node| node.id == behind.node().id()).unwrap();
+    let seen =
+        comes("its lag", || Some(status()).filter(|it| (it.live, it.caught_up) == (Some(true), Some(false))));
+    assert!(seen.lag_bytes > Some(8 << 10) && !behind.node().is_settled(), "{seen:?}");
+    behind.proxy.hang_open_links();
+    comes("its place", || (behind.node().is_settled() && status().lag_bytes == Some(0)).then_some(()));
+}
+
+#[test]
+fn empty_nodes_do_not_bootstrap_beside_a_member_that_dials_any_of_them() {
+    let mut all = three([NEW; 3]);
+    let lost = [all.remove(0), all.remove(0)].map(|machine| machine.proxy.clone());
+    // The survivor knows the address of the second one only.
+    let (mut first, mut second) = (Machine::at(Proxy::start()), Machine::at(lost[0].clone()));
+    let join = format!("{},{}", first.address(), second.address());
+    let expected =
+        format!("cluster {} expects a node at {}", all[0].net().identity().cluster(), second.address());
+    let list = join.clone();
+    std::thread::spawn(move || second.start(NEW, Some(list)));
+    let refused = first.start(NEW, Some(join)).unwrap_err().to_string();
+    assert!(refused.starts_with(&expected), "{refused}");
 }
 
 fn require(all: &[Machine]) -> Result<(), FormError> {

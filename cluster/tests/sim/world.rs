@@ -446,6 +446,7 @@ impl World {
             env: self.clock.clone(),
             tso: Arc::clone(&tso),
             network: None,
+            reserve: None,
             planted: self.planted,
         })?;
         driver.step(Event::Tick);

@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use super::{DirLock, Vfs, VfsFile, io_error};
+use super::{DirLock, Room, Vfs, VfsFile, io_error};
 use crate::{Error, Result};
 
 /// The operating system's file system.
@@ -78,6 +78,10 @@ impl Vfs for RealVfs {
         // The parent of a relative name is the empty path; it means the current directory.
         let name = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
         File::open(name).and_then(|d| d.sync_all()).map_err(|e| io_error("sync directory", dir, e))
+    }
+
+    fn room(&self, dir: &Path) -> Result<Room> {
+        Room::at(dir)
     }
 
     fn lock(&self, path: &Path) -> Result<DirLock> {

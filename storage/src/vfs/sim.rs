@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{DirLock, Vfs, VfsFile};
+use super::{DirLock, Room, Vfs, VfsFile};
 use crate::Result;
 use disk::{Change, Disk, Node, TreeChange};
 
@@ -149,6 +149,13 @@ impl Vfs for SimVfs {
 
     fn sync_dir(&self, dir: &Path) -> Result<()> {
         self.disk.lock().sync_dir(dir)
+    }
+
+    fn room(&self, dir: &Path) -> Result<Room> {
+        let disk = self.disk.lock();
+        disk.powered("measure the room for", dir)?;
+        let total = disk.faults.space.unwrap_or(u64::MAX);
+        Ok(Room { free: total.saturating_sub(disk.used()), total })
     }
 
     fn lock(&self, path: &Path) -> Result<DirLock> {

@@ -157,6 +157,7 @@ impl Machine {
             env: ground.clock.clone(),
             tso: tso.clone(),
             network: None,
+            reserve: None,
             planted: None,
         })
         .map_err(fail)?;

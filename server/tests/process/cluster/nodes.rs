@@ -95,7 +95,7 @@ impl Nodes {
             let all: Vec<serde_json::Value> = serde_json::from_str(&status).unwrap();
             let voters = all.iter().filter(|node| node["role"] != "learner" && node["role"] != "none");
             let is_there = |id: &u64| {
-                all.iter().any(|node| node["id"] == *id && node["lag"] == 0 && node["live"] == true)
+                all.iter().any(|node| node["id"] == *id && node["lag"] == 0 && node["caught_up"] == true)
             };
             (voters.map(|node| node["id"].as_u64().unwrap()).eq(wanted.iter().copied())
                 && all.iter().all(|node| node["role"] != "changing")

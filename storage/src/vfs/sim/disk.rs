@@ -247,12 +247,11 @@ impl Disk {
         Err(Error::InUse { path: path.parent().unwrap_or(path).to_path_buf() })
     }
 
+    /// A file without a name holds its space until it is closed.
     pub(super) fn used(&self) -> u64 {
-        let files = self.current.values().filter_map(|node| match node {
-            Node::File(inode) => Some(self.inode(*inode).current.len() as u64),
-            Node::Dir => None,
-        });
-        files.sum()
+        let is_named = |number: u64| self.current.values().any(|node| *node == Node::File(number));
+        let files = self.inodes.iter().filter(|(number, inode)| inode.open > 0 || is_named(**number));
+        files.map(|(_, inode)| inode.current.len() as u64).sum()
     }
 
     pub(super) fn flip(&mut self, path: &Path, offset: u64, mask: u8) -> bool {

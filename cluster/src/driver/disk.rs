@@ -1,0 +1,174 @@
+//! What a node does as disks fill up, so that there is always a leader to read from and to drop tables through.
+//!
+//! | The disk | Then |
+//! |---|---|
+//! | is *tight*: the log takes more than is left | the node checkpoints after each segment, and keeps no log for nodes that are down |
+//! | is *low*: the `reserve` is released | it keeps log only for followers that have caught up, and transfers its leadership if it can |
+//! | is low on the leader, or on a voter that it needs | the leader rejects batches that add rows |
+//! | has rejected a write on a voter that the leader needs | the leader rejects all batches: they could only wait |
+//!
+//! The log is truncated to what the engine holds durably already. A checkpoint would need room first.
+
+use std::time::Duration;
+
+use storage::engine::{AnyEngine, Engine as _, Op, RangeId, Space, WriteBatch};
+use storage::key::split_table_prefix;
+use storage::mvcc::read_version;
+
+use super::{Driver, PlantedBug};
+use crate::Result;
+use crate::command::Command;
+use crate::limits::{DISK_CHECK_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY};
+use crate::reserve::{Reserve, ReserveOptions};
+use crate::transport::Trouble;
+
+/// Storage ids up to here hold the catalog and the server's other records, which a `DROP TABLE` writes.
+const MAX_SYSTEM_SID: u64 = 16;
+/// Intents of more bytes are the rows of a large transaction, not the locks of a commit across ranges.
+const MAX_LOCK_BYTES: usize = 64 << 10;
+/// The part of the reserve that is written between two measurements, and that one batch may take of it.
+const RESERVE_PART: u64 = 8;
+
+/// What the loop knows of its disk and its voters'.
+#[derive(Default)]
+pub(super) struct DiskState {
+    /// `None`: the node learns of a full disk only when a write fails.
+    reserve: Option<Reserve>,
+    /// Bytes that could be written before the disk is low, at the last measurement; and bytes logged since.
+    headroom: u64,
+    pub(super) logged_bytes: u64,
+    measure_at: Duration,
+    pub(super) is_tight: bool,
+    low_since: Option<Duration>,
+    /// The least trouble with disks that any quorum of this leader has.
+    quorum_trouble: Option<Trouble>,
+    /// The newest segment of the log and the time, when a checkpoint was last requested.
+    checkpoint_request: (u64, Duration),
+    wants_checkpoint: bool,
+}
+
+impl DiskState {
+    pub(super) fn new(reserve: Option<ReserveOptions>) -> DiskState {
+        DiskState { reserve: reserve.map(Reserve::new), ..DiskState::default() }
+    }
+
+    pub(super) fn is_low(&self) -> bool {
+        self.low_since.is_some()
+    }
+
+    pub(super) fn admits(&self, command: &Command) -> bool {
+        let is_low = self.is_low() || self.quorum_trouble.is_some();
+        match (command, &self.reserve) {
+            _ if self.quorum_trouble == Some(Trouble::DiskFull) => false,
+            (Command::Write(batch), Some(reserve)) => {
+                let (bytes, part) = (batch.as_bytes().len() as u64, reserve.bytes() / RESERVE_PART);
+                // A batch is written twice: to the log, and by the engine.
+                if is_low { bytes <= part && !adds_rows(batch) } else { bytes <= part + self.headroom / 2 }
+            }
+            _ => !is_low,
+        }
+    }
+}
+
+fn adds_rows(batch: &WriteBatch) -> bool {
+    let mut intent_bytes = 0;
+    batch.iter().any(|op| match op {
+        Op::Put { space: Space::Data, key, value } => {
+            split_table_prefix(key).is_ok_and(|(table, _)| table.sid > MAX_SYSTEM_SID)
+                && read_version(value).is_ok_and(|version| version.row.is_some())
+        }
+        Op::Put { space: Space::Intent, key, value } => {
+            intent_bytes += key.len() + value.len();
+            intent_bytes > MAX_LOCK_BYTES
+        }
+        Op::Load { .. } => true,
+        Op::Delete { .. } | Op::DeleteRange { .. } | Op::Purge { .. } => false,
+    })
+}
+
+/// How far a crash right now would leave each range applied.
+pub(crate) fn durable_indexes(engine: &AnyEngine) -> Result<Vec<(RangeId, u64)>> {
+    let mut durable = vec![];
+    for (range, _) in engine.ranges()? {
+        durable.extend(engine.persisted(range)?.map(|state| (range, state.applied)));
+    }
+    Ok(durable)
+}
+
+impl<W> Driver<W> {
+    /// Whether a checkpoint is due for the sake of the disk, since this was asked last.
+    pub fn take_checkpoint_request(&mut self) -> bool {
+        std::mem::take(&mut self.disk.wants_checkpoint)
+    }
+
+    /// Measures the disk if enough time has passed or enough was written.
+    pub(super) fn watch_disk(&mut self) {
+        let Some(reserve) = &self.disk.reserve else { return };
+        let now = self.env.mono();
+        if (self.disk.measure_at <= now || self.disk.logged_bytes > reserve.bytes() / RESERVE_PART)
+            && let Err(error) = self.measure_disk(now)
+        {
+            self.work.fault = Some(error);
+        }
+    }
+
+    fn measure_disk(&mut self, now: Duration) -> Result<()> {
+        let Some(reserve) = &mut self.disk.reserve else { return Ok(()) };
+        let (headroom, log) = (reserve.measure()?, self.log.lock().stats());
+        self.set_low(headroom.is_none());
+        let disk = &mut self.disk;
+        (disk.headroom, disk.logged_bytes) = (headroom.unwrap_or(0), 0);
+        (disk.measure_at, disk.is_tight) = (now + DISK_CHECK_INTERVAL, log.bytes > disk.headroom);
+        if disk.is_tight && log.segments > 1 {
+            let (segment, at) = disk.checkpoint_request;
+            if segment < log.newest_segment || disk.is_low() && at + LOW_DISK_CHECKPOINT_INTERVAL <= now {
+                (disk.checkpoint_request, disk.wants_checkpoint) = ((log.newest_segment, now), true);
+            }
+            self.work.durable = durable_indexes(&self.engine)?;
+        }
+        Ok(())
+    }
+
+    fn set_low(&mut self, is_low: bool) {
+        if is_low == self.disk.is_low() {
+            return;
+        }
+        match is_low {
+            true => tracing::error!("the disk is full but for the reserve: free space, or drop tables"),
+            false => tracing::info!("the disk has free space again"),
+        }
+        self.disk.low_since = is_low.then(|| self.env.mono());
+        self.shared.liveness.set_low_disk(is_low);
+    }
+
+    /// A write has found no room. Returns whether there is more of it now.
+    pub(super) fn make_room(&mut self) -> Result<bool> {
+        if self.planted == Some(PlantedBug::TruncationNeedsCheckpoint) {
+            return Ok(false);
+        }
+        self.work.durable = durable_indexes(&self.engine)?;
+        let Some(reserve) = &mut self.disk.reserve else { return Ok(false) };
+        let is_released = reserve.release()?;
+        self.set_low(true);
+        Ok(is_released)
+    }
+
+    /// For a leader, with every heartbeat.
+    pub(super) fn watch_disks_of_voters(&mut self) {
+        let quorum = self.quorum();
+        let is_met_with = |worst: &Option<Trouble>| {
+            let trouble = |node| self.shared.liveness.trouble(node).filter(|it| it.is_disk_space());
+            quorum.is_met(|node| node == self.node || self.is_live(node) && trouble(node) <= *worst)
+        };
+        let least = [None, Some(Trouble::DiskLow), Some(Trouble::DiskFull)].into_iter().find(is_met_with);
+        self.disk.quorum_trouble = least.flatten();
+    }
+
+    pub(super) fn transfer_leadership_if_low(&mut self, now: Duration) {
+        let can_commit = |node| self.shared.followers.load().get(&node).is_some_and(|f| f.is_caught_up());
+        let is_due = self.disk.low_since.is_some_and(|since| since + LOW_DISK_TRANSFER_DELAY <= now);
+        if is_due && self.quorum().is_met(can_commit) {
+            self.hand_over();
+        }
+    }
+}
