@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 
 use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
-use crate::key::index_prefix;
+use crate::key::{check_prefix_free, index_prefix};
 use crate::large::area::AreaKeys;
 use crate::large::claims::Claim;
 use crate::large::files::Files;
@@ -272,6 +272,7 @@ impl Load {
         let large = match &self.large {
             Some(large) => large.clone(),
             None => {
+                txn.check_prefix_free()?;
                 // The buffer's writes are taken for newer than those of the area: they go there first.
                 spill::spill(txn).await?;
                 txn.note_write();
@@ -354,6 +355,11 @@ impl TxnDb {
 }
 
 impl Transaction {
+    /// Fails if one buffered key is a prefix of another. It walks the whole buffer, so only DDL and loads call it.
+    pub fn check_prefix_free(&self) -> Result<()> {
+        Ok(check_prefix_free(self.buffer.read().iter().map(|(key, _)| &key[..]))?)
+    }
+
     fn write_run(&mut self, run: &Run) {
         for write in (0..run.entries.len()).flat_map(|index| run.index(index)) {
             let (key, row) = (Key::copy_from_slice(write.key), write.row.to_vec().into());
@@ -367,6 +373,7 @@ impl Transaction {
 
 /// Writes the files of a run.
 fn stage(db: &Arc<TxnDb>, large: &Large, run: &Run, at: Position) -> Result<Files> {
+    run.indexes().try_for_each(|index| check_prefix_free(run.index(index).map(|write| write.key)))?;
     let mut files = Files::new(db, Space::Intent);
     let mut keys = AreaKeys::new(RANGE, large.id);
     let mut value = vec![];

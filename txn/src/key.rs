@@ -103,6 +103,14 @@ pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
+/// Fails if one of these ascending keys is a proper prefix of another: their versions would sort in the opposite order.
+pub(crate) fn check_prefix_free<'k>(keys: impl IntoIterator<Item = &'k [u8]>) -> storage::Result<()> {
+    match keys.into_iter().is_sorted_by(|key, next| next.len() <= key.len() || !next.starts_with(key)) {
+        true => Ok(()),
+        false => Err(storage::Error::Malformed { what: "write: one key is a prefix of another" }),
+    }
+}
+
 /// What is left of a span from a key on; an empty key lies behind all others.
 pub(crate) fn rest(span: Span, from: Vec<u8>) -> Option<Span> {
     let some = !from.is_empty() && (span.hi.is_empty() || from < span.hi);
@@ -141,6 +149,13 @@ pub(crate) fn shards<T: Default>(n: usize) -> Box<[Padded<T>]> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_that_is_a_prefix_of_another_is_refused() {
+        let check = |keys: &str| check_prefix_free(keys.split(' ').map(str::as_bytes));
+        assert!(check("aa ab ab b cde").is_ok());
+        assert!(check("aa b bc").is_err());
+    }
 
     #[test]
     fn a_span_inside_one_index_is_told_from_a_wider_one() {

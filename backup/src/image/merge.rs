@@ -6,7 +6,7 @@ use storage::mvcc::SUFFIX;
 
 use crate::{Result, Work};
 
-/// One version of each key, keys ascending; delete markers too.
+/// One version of each key, engine keys ascending; delete markers too.
 pub(super) trait Layer: Send {
     /// Moves to the next version; `false` at the end.
     fn advance(&mut self, work: &Work) -> Result<bool>;
@@ -66,7 +66,9 @@ impl Layer for Overlay {
                 [State::Ended, State::Ended] => return Ok(false),
                 [_, State::Ended] => Ordering::Less,
                 [State::Ended, _] => Ordering::Greater,
-                _ => user(lower.key()).cmp(user(upper.key())),
+                _ if user(lower.key()) == user(upper.key()) => Ordering::Equal,
+                // The order of the files. That of user keys differs where one is a prefix of another, as version 0.1 has them.
+                _ => lower.key().cmp(upper.key()),
             };
             self.shown = match order {
                 Ordering::Less => 0,

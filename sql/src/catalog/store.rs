@@ -3,10 +3,11 @@
 //! | row | key | value |
 //! |---|---|---|
 //! | descriptor | `table prefix (sid 1, index 0) · database u32 · oid u32` | format byte 1, then JSON of `Descriptor` |
-//! | name | `table prefix (sid 1, index 1) · database u32 · class text · schema u32 · name text [· argument type u32 …]` | oid, 4 bytes little-endian |
+//! | name | `table prefix (sid 1, index 1) · database u32 · class text · schema u32 · name text` | oid, 4 bytes little-endian |
+//! | signature of a function | `table prefix (sid 1, index 2) · database u32 · schema u32 · name text · argument types bytes` | the same; see `signature` |
 //! | counter | `table prefix (sid 2, index 0) · name text` | next free value, 8 bytes little-endian |
 //! | sequence | `table prefix (sid 3, index 0) · state u32`, of temporary ones sid 2³² + 3 | last value i64 little-endian, is_called u8 |
-//! | statistics | `table prefix (sid 5, index 0) · table oid u32` | see `statistics::store` |
+//! | statistics | `table prefix (sid 5, index 0) · table oid u32 · database u32` | see `statistics::store` |
 //! | prepared transaction | `table prefix (sid 6, index 0) · gid text · part u32` | see `shared::prepared` |
 //! | backups taken, and their schedules | `table prefix (sid 7) · …` | see `backup::state` |
 //! | of the whole cluster | `table prefix (sid 8, index 0) · name bytes` | see `shared::system`, `shared::secret` |
@@ -16,6 +17,10 @@
 //!
 //! Objects that all databases share (roles, databases) stand under database 0. The name row is what
 //! makes a name unique: two transactions that create it meet there.
+//!
+//! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
+
+mod signature;
 
 use super::feature::require_all;
 use super::history::History;
@@ -84,8 +89,13 @@ impl CatalogStore {
         Ok(CatalogStore::new(databases, view.ts(), requirements))
     }
 
-    /// Lets what has just been loaded count from its last change on, for those who read the past.
+    /// Lets what a new leader has just loaded count from its last change on, for those who read the past. An older build
+    /// may have made that change, and left obsolete signatures.
     pub(crate) async fn since_last_change(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
+        // A full disk must not keep the node from serving.
+        if let Err(error) = signature::erase_obsolete(db, &self.all()).await {
+            tracing::warn!(%error, "could not erase obsolete function signatures; the next leader retries");
+        }
         let start = db.last_change(catalog_span()).await.map_err(crate::txn_error)?;
         Ok(CatalogStore { history: History::new(start), ..self })
     }
@@ -179,6 +189,7 @@ impl CatalogStore {
     ) -> ToTheEnd<txn::Result<()>> {
         let store = self.clone();
         ToTheEnd::new(async move {
+            txn.check_prefix_free()?;
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
             store.require(&changes, &next)?;
@@ -318,17 +329,13 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::View(d) => ("relation", d.schema),
         Descriptor::Composite(d) => ("relation", d.schema),
         Descriptor::Type(d) => ("type", d.schema),
-        Descriptor::Function(d) => ("function", d.schema),
+        Descriptor::Function(d) => return signature::key(d),
         Descriptor::Collation(d) => ("collation", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         // One per table.
         Descriptor::Successor(d) => ("successor", d.table.schema),
     };
-    let mut key = name_of(descriptor.database(), class, schema, descriptor.name())?;
-    if let Descriptor::Function(function) = descriptor {
-        function.arg_types().iter().for_each(|ty| key.push_u32(ty.0, ColumnOrder::KEY));
-    }
-    Ok(key.finish())
+    Ok(name_of(descriptor.database(), class, schema, descriptor.name())?.finish())
 }
 
 /// `name_key` of a relation.
