@@ -7,14 +7,19 @@ pub(crate) use location::Location;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode};
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use storage::Ts;
 
 use crate::{Error, Result, Work};
+
+/// Retries of a write that the object store answers with a conflict. The backoff doubles: three seconds in all.
+const MAX_CONFLICT_RETRIES: u32 = 6;
+const CONFLICT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// See the module.
 pub(crate) struct Store {
@@ -62,10 +67,8 @@ impl Store {
         match &self.kind {
             Kind::Folder(root) => folder::put(&root.join(file), &bytes, mode == PutMode::Create),
             Kind::Bucket(bucket) => work.wait(async {
-                match bucket.put_opts(&Path::from(file), bytes.into(), mode.into()).await {
-                    Ok(_) | Err(object_store::Error::AlreadyExists { .. }) => Ok(()),
-                    Err(error) => Err(self.failed("write", file, error)),
-                }
+                let written = put_object(bucket, &Path::from(file), bytes.into(), mode).await;
+                written.map_err(|error| self.failed("write", file, error))
             }),
         }
     }
@@ -129,3 +132,33 @@ impl Store {
         Error::Store { op, file: self.show(file), source: Box::new(source) }
     }
 }
+
+/// `object_store` reports every HTTP 409 as `AlreadyExists`, also one that means "not stored, try again".
+async fn put_object(
+    bucket: &Arc<dyn ObjectStore>,
+    path: &Path,
+    payload: PutPayload,
+    mode: PutMode,
+) -> object_store::Result<()> {
+    let mut retries = 0;
+    loop {
+        let source = match bucket.put_opts(path, payload.clone(), mode.clone().into()).await {
+            Err(object_store::Error::AlreadyExists { source, .. }) => source,
+            answer => return answer.map(drop),
+        };
+        if mode == PutMode::Create {
+            match bucket.get(path).await {
+                Err(object_store::Error::NotFound { .. }) => {}
+                found => return found.map(drop),
+            }
+        }
+        if retries == MAX_CONFLICT_RETRIES {
+            return Err(object_store::Error::Generic { store: "object store", source });
+        }
+        tokio::time::sleep(CONFLICT_BACKOFF * (1 << retries)).await;
+        retries += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests;
