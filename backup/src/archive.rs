@@ -7,7 +7,10 @@
 //! follows the parent. So a data directory that was copied, or set back, continues its own history and spoils no other.
 //!
 //! A segment has the versions above its `from` and up to its `to`, in sorted export files that are numbered from 0. It
-//! counts when its last file is there. Segments may overlap.
+//! counts when its last file is there. Segments may overlap: `compact` merges small ones, and `read` follows that.
+
+pub(crate) mod compact;
+pub(crate) mod read;
 
 use storage::Ts;
 use txn::{Feed, Window};
@@ -39,13 +42,22 @@ pub(crate) struct SegmentFile {
     pub(crate) is_last: bool,
 }
 
+impl Stint {
+    fn folder(&self) -> String {
+        let parts = [self.start, self.parent.unwrap_or_default(), self.from, self.base.unwrap_or_default()];
+        format!("{ARCHIVE}/{}", parts.map(|ts| format!("{:016x}", ts.0)).join("-"))
+    }
+}
+
 impl SegmentFile {
     pub(crate) fn name(&self) -> String {
-        let Stint { start, parent, from, base } = self.stint;
-        let stint = [start, parent.unwrap_or_default(), from, base.unwrap_or_default()];
-        let stint = stint.map(|ts| format!("{:016x}", ts.0)).join("-");
         let last = if self.is_last { LAST } else { "" };
-        format!("{ARCHIVE}/{stint}/{:016x}-{:016x}-{:x}{last}", self.to.0, self.from.0, self.number)
+        format!("{}/{:016x}-{:016x}-{:x}{last}", self.stint.folder(), self.to.0, self.from.0, self.number)
+    }
+
+    /// Whether its segment has all versions of the other's.
+    pub(crate) fn covers(&self, other: &SegmentFile) -> bool {
+        self.stint == other.stint && self.from <= other.from && other.to <= self.to
     }
 
     pub(crate) fn parse(name: &str) -> Option<SegmentFile> {
@@ -69,17 +81,44 @@ pub(crate) fn write(
     feed: &Feed,
     window: &Window,
 ) -> Result<()> {
-    let mut file = SegmentFile { stint, to: window.to(), from: feed.from(), number: 0, is_last: false };
-    let (mut draft, mut before) = (Draft::new(), vec![]);
-    feed.versions(window, |key, value| -> Result<()> {
-        if key <= &before[..] || draft.writer.bytes() >= FILE_BYTES {
-            draft.put(work, repository, &file.name())?;
-            file.number += 1;
+    let mut segment = SegmentWriter::new(work, repository, stint, (feed.from(), window.to()));
+    feed.versions(window, |key, value| segment.add(key, value))?;
+    segment.finish()
+}
+
+/// Begins the next file when one is full, or when the keys stop ascending.
+struct SegmentWriter<'w> {
+    work: &'w Work,
+    repository: &'w Repository,
+    file: SegmentFile,
+    draft: Draft,
+    last_key: Vec<u8>,
+}
+
+impl<'w> SegmentWriter<'w> {
+    fn new(
+        work: &'w Work,
+        repository: &'w Repository,
+        stint: Stint,
+        (from, to): (Ts, Ts),
+    ) -> SegmentWriter<'w> {
+        let file = SegmentFile { stint, to, from, number: 0, is_last: false };
+        SegmentWriter { work, repository, file, draft: Draft::new(), last_key: vec![] }
+    }
+
+    fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        if key <= &self.last_key[..] || self.draft.writer.bytes() >= FILE_BYTES {
+            self.draft.put(self.work, self.repository, &self.file.name())?;
+            self.file.number += 1;
         }
-        key.clone_into(&mut before);
-        Ok(draft.writer.add(key, value)?)
-    })?;
-    draft.put(work, repository, &SegmentFile { is_last: true, ..file }.name()).map(drop)
+        key.clone_into(&mut self.last_key);
+        Ok(self.draft.writer.add(key, value)?)
+    }
+
+    fn finish(mut self) -> Result<()> {
+        let name = SegmentFile { is_last: true, ..self.file }.name();
+        self.draft.put(self.work, self.repository, &name).map(drop)
+    }
 }
 
 #[cfg(test)]

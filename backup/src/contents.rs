@@ -1,13 +1,15 @@
-//! What a repository holds: its manifests, and the names in its archive.
+//! What a repository holds: its owner, its manifests, and the names in its archive.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use storage::Ts;
 
 use crate::archive::{ARCHIVE, SegmentFile, Stint};
 use crate::manifest::MANIFESTS;
+use crate::owner::Owner;
 use crate::store::Listed;
-use crate::{BackupId, Error, Manifest, Repository, Result, Work};
+use crate::{BackupId, ClusterId, Error, Manifest, Repository, Result, Work};
 
 /// See the module.
 #[derive(Default)]
@@ -16,6 +18,12 @@ pub struct Contents {
     pub backups: Vec<Manifest>,
     /// Why manifests could not be read.
     pub unreadable: Vec<Error>,
+    /// Backups with a file that has turned out to be missing or damaged, each with that error.
+    pub(crate) damaged: BTreeMap<BackupId, Error>,
+    /// Backups of clusters that have never owned the repository: somebody has copied them here.
+    pub(crate) foreign: Vec<Manifest>,
+    /// `None`: there is no such file.
+    pub(crate) owner: Option<Result<Owner>>,
     /// By start. Each has a segment.
     pub(crate) stints: BTreeMap<Ts, Written>,
     /// All files of the archive, whether they count or not.
@@ -25,7 +33,7 @@ pub struct Contents {
 /// A stint with its complete segments.
 pub(crate) struct Written {
     pub(crate) stint: Stint,
-    /// By their last files, ascending.
+    /// By their last files, ascending; without those that another one covers.
     pub(crate) segments: Vec<(SegmentFile, u64)>,
     /// The spans of timestamps `(from, to]` that they cover, ascending, with gaps between.
     pub(crate) runs: Vec<(Ts, Ts)>,
@@ -33,6 +41,22 @@ pub(crate) struct Written {
 
 impl Contents {
     pub fn read(work: &Work, repository: &Repository) -> Result<Contents> {
+        let mut contents = Contents::read_manifests(work, repository)?;
+        // After the manifests: the cluster of each had become the owner by then.
+        contents.owner = match Owner::read(work, repository) {
+            Err(error) if error.lost_file().is_none() => return Err(error),
+            owner => owner.transpose(),
+        };
+        if let Some(Ok(owner)) = &contents.owner {
+            let is_foreign = |cluster| owner.clusters().all(|owner| owner != cluster);
+            contents.foreign =
+                contents.backups.extract_if(.., |backup| backup.cluster.is_some_and(is_foreign)).collect();
+        }
+        contents.add_archive(repository.store.list(work, ARCHIVE)?);
+        Ok(contents)
+    }
+
+    pub(crate) fn read_manifests(work: &Work, repository: &Repository) -> Result<Contents> {
         let mut contents = Contents::default();
         let listed = repository.store.list(work, MANIFESTS)?;
         let is_manifest =
@@ -49,17 +73,17 @@ impl Contents {
             Ok(())
         })?;
         contents.backups.sort_by_key(|backup| backup.ts);
-        contents.add_archive(repository.store.list(work, ARCHIVE)?);
         Ok(contents)
     }
 
     pub(crate) fn add_archive(&mut self, archive: Vec<Listed>) {
         let parsed = archive.iter().filter_map(|file| Some((SegmentFile::parse(&file.name)?, file.bytes)));
         let mut segments: Vec<_> = parsed.filter(|(file, _)| file.is_last).collect();
-        segments.sort_unstable();
+        segments.sort_unstable_by_key(|(file, _)| (file.stint, file.to, Reverse(file.from), file.number));
         for (file, bytes) in segments {
             let empty = || Written { stint: file.stint, segments: vec![], runs: vec![] };
             let written = self.stints.entry(file.stint.start).or_insert_with(empty);
+            while written.segments.pop_if(|(before, _)| file.covers(before)).is_some() {}
             written.segments.push((file, bytes));
             let mut from = file.from;
             while let Some((before, _)) = written.runs.pop_if(|(_, to)| *to >= from) {
@@ -68,6 +92,33 @@ impl Contents {
             written.runs.push((from, file.to));
         }
         self.archive = archive;
+    }
+
+    /// The cluster that may write here, if that is known.
+    pub fn owner(&self) -> Option<ClusterId> {
+        Some(self.owner.as_ref()?.as_ref().ok()?.cluster)
+    }
+
+    /// Of each backup that names one.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = ClusterId> {
+        self.backups.iter().filter_map(|backup| backup.cluster)
+    }
+
+    /// Whether there are backups of several clusters, and no owner tells which of them belong here.
+    pub(crate) fn is_ambiguous(&self) -> bool {
+        self.owner().is_none() && !self.clusters().is_sorted_by(|one, next| one == next)
+    }
+
+    /// Leaves out of plans the backup whose file the error is about. Any other error is given back.
+    pub(crate) fn mark_damaged(&mut self, repository: &Repository, error: Error) -> Result<()> {
+        let has_file = |id: &&BackupId| {
+            error.lost_file().is_some_and(|file| file.starts_with(&repository.store.show(&id.folder())))
+        };
+        match self.backups.iter().map(|backup| &backup.id).find(has_file) {
+            Some(id) if !self.damaged.contains_key(id) => self.damaged.insert(id.clone(), error),
+            _ => return Err(error),
+        };
+        Ok(())
     }
 
     pub fn archive_bytes(&self) -> u64 {
@@ -90,7 +141,13 @@ impl Contents {
             );
         }
         chain.reverse();
-        Ok(chain)
+        match chain.iter().find_map(|backup| self.damaged.get(&backup.id)) {
+            None => Ok(chain),
+            Some(Error::Damaged { file, what }) => {
+                Err(Error::Damaged { file: file.clone(), what: what.clone() })
+            }
+            Some(lost) => Err(Error::Missing { file: lost.lost_file().unwrap_or_default().to_owned() }),
+        }
     }
 }
 

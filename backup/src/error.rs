@@ -10,6 +10,9 @@ pub enum Error {
     /// A schedule's name or location is another one's.
     #[error("{0}")]
     Taken(String),
+    /// Another cluster owns the location.
+    #[error("the backups at {location} belong to {owner}")]
+    NotOwner { location: String, owner: String },
     /// The object store has refused, or cannot be reached.
     #[error("could not {op} \"{file}\": {source}")]
     Store { op: &'static str, file: String, source: Box<object_store::Error> },
@@ -26,6 +29,16 @@ pub enum Error {
     Txn(#[from] txn::Error),
     #[error(transparent)]
     Storage(#[from] storage::Error),
+}
+
+impl Error {
+    /// The file, if the error is that one is missing or damaged.
+    pub(crate) fn lost_file(&self) -> Option<&str> {
+        match self {
+            Error::Missing { file } | Error::Damaged { file, .. } => Some(file),
+            _ => None,
+        }
+    }
 }
 
 pub(crate) fn wrong<T>(message: impl Into<String>) -> Result<T> {

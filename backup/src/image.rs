@@ -52,13 +52,13 @@ impl Image {
     pub fn open(
         work: &Work,
         repository: Arc<Repository>,
-        plan: Plan,
+        plan: &Plan,
         given_up: &GivenUp,
         scratch: &Path,
     ) -> Result<Image> {
         plan.backups.iter().try_for_each(|backup| take::check_files(work, &repository, backup))?;
         let backups =
-            plan.backups.into_iter().map(|backup| Stored::new(repository.clone(), backup)).collect();
+            plan.backups.iter().cloned().map(|backup| Stored::new(repository.clone(), backup)).collect();
         let base = Image { ts: plan.ts, backups, runs: Runs::default(), given_up: vec![] };
         let mut spans = vec![];
         let mut note = |key: &[u8], value: &[u8]| {
@@ -91,6 +91,23 @@ impl Image {
             versions,
             span,
         }
+    }
+
+    /// Reads the files that `rows` of these spans would, to find damage before the rows are used.
+    pub fn check(&self, work: &Work, spans: &[Span]) -> Result<()> {
+        self.backups.iter().try_for_each(|backup| backup.check(work, spans))
+    }
+
+    /// Does what `load` does, without a store.
+    pub(crate) fn dry_run(&self, work: &Work) -> Result<()> {
+        let (mut rows, mut last) = (self.rows(txn::lasting()), vec![]);
+        while rows.advance(work)? {
+            if rows.versions.key() <= &last[..] {
+                return Err(storage::Error::Malformed { what: "merge: keys out of order" }.into());
+            }
+            rows.versions.key().clone_into(&mut last);
+        }
+        Ok(())
     }
 
     /// Puts all rows into a new store whose oracle is above `ts`; nobody can look back behind that. Answers how many.

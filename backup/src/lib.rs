@@ -3,15 +3,17 @@
 //! The way out, on the node that leads (`service`):
 //! 1. A backup reads the rows of one timestamp and writes them as sorted export files (`take`); an incremental one only
 //!    what differs from its parent. Its `manifest` comes last, and makes it count.
-//! 2. The `archive` has every version that was committed, in segments of about a second.
+//! 2. The `archive` has every version that was committed, in segments of about a second, which are merged later.
 //! 3. Each file gets a checksum, and perhaps encryption (`envelope`), and goes to a `repository`: a folder or a part of an
-//!    object store (`store`). What the cluster has sent where, it remembers in its own `state`.
+//!    object store (`store`). What the cluster has sent where, it remembers in its own `state`. A repository has
+//!    one `owner`: the cluster that may write to it.
 //!
 //! The way back, anywhere:
 //! 1. `contents` lists what a repository has, and `plan` chooses the files for one moment.
 //! 2. An `image` merges them into the rows of that moment.
+//! 3. A `restore` does both, and again with an older backup if one turns out to be damaged.
 //!
-//! `verify` reads everything; `prune` removes what no moment of the last days needs.
+//! `verify` reads and merges everything; `prune` removes what no moment of the last days needs.
 //!
 //! All but `service` blocks, and runs on threads that may (`work`).
 
@@ -21,9 +23,11 @@ mod envelope;
 mod error;
 mod image;
 mod manifest;
+mod owner;
 mod plan;
 mod prune;
 mod repository;
+mod restore;
 mod service;
 mod state;
 mod store;
@@ -31,13 +35,16 @@ mod take;
 mod verify;
 mod work;
 
+pub use archive::compact::compact;
 pub use contents::Contents;
 pub use error::{Error, Result};
 pub use image::{GivenUp, Image, Rows};
 pub use manifest::{BackupId, Manifest, time};
+pub use owner::{Claim, ClusterId};
 pub use plan::{Moment, Plan};
 pub use prune::{Pruned, prune};
 pub use repository::{Features, Place, Repository};
+pub use restore::Restore;
 pub use service::{Database, Order, Running, ScheduleStatus, Service};
 pub use state::Schedule;
 pub use verify::{Verified, verify};

@@ -5,6 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use storage::Ts;
 
+use crate::ClusterId;
+
 pub(crate) const MANIFESTS: &str = "manifests";
 pub(crate) const BACKUPS: &str = "backups";
 
@@ -15,6 +17,8 @@ pub struct BackupId(pub String);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Manifest {
     pub id: BackupId,
+    /// The cluster that took it; version 0.1 did not record that.
+    pub cluster: Option<ClusterId>,
     /// It holds the state at this timestamp.
     #[serde(with = "number")]
     pub ts: Ts,

@@ -5,11 +5,10 @@
 
 use storage::Ts;
 
-use crate::archive::SegmentFile;
+use crate::archive::read::Changes;
 use crate::contents::Written;
 use crate::error::wrong;
-use crate::take::parts::FILE_BYTES;
-use crate::{BackupId, Contents, Error, Manifest, Result, time};
+use crate::{BackupId, ClusterId, Contents, Error, Manifest, Result, time};
 
 /// Spans of time that a message lists.
 const MOST_TOLD: usize = 5;
@@ -32,13 +31,15 @@ pub struct Plan {
     pub(crate) changes: Vec<Changes>,
 }
 
-/// A file of the archive, and which of its versions count: those above `from` and up to `to`.
-#[derive(Debug)]
-pub(crate) struct Changes {
-    pub(crate) name: String,
-    pub(crate) bytes: u64,
-    pub(crate) from: Ts,
-    pub(crate) to: Ts,
+impl Plan {
+    /// The cluster whose state it gives, if the backups name it.
+    pub fn cluster(&self) -> Option<ClusterId> {
+        self.backups.last()?.cluster
+    }
+
+    pub fn has_archive(&self) -> bool {
+        !self.changes.is_empty()
+    }
 }
 
 /// The oldest stint first.
@@ -96,13 +97,8 @@ impl<'c> History<'c> {
         let mut changes = vec![];
         for (written, from, to) in self.from(after).into_iter().filter(|(_, from, _)| *from < until) {
             let to = to.min(until);
-            for (last, bytes) in written.segments.iter().filter(|(last, _)| last.to > from && last.from < to)
-            {
-                let before = (0..last.number)
-                    .map(|number| (SegmentFile { number, is_last: false, ..*last }, FILE_BYTES));
-                let files = before.chain([(*last, *bytes)]);
-                changes.extend(files.map(|(file, bytes)| Changes { name: file.name(), bytes, from, to }));
-            }
+            let segments = written.segments.iter().filter(|(last, _)| last.to > from && last.from < to);
+            changes.extend(segments.flat_map(|segment| Changes::of(*segment, from, to)));
         }
         changes
     }
@@ -125,25 +121,59 @@ impl Contents {
         let Some(newest) = backups.last() else {
             return Err(self.nothing("there is no backup to begin with"));
         };
-        let ts = match (moment.at, named) {
-            (Some(at), _) => at,
-            (None, Some(named)) => named.ts,
-            (None, None) => self.end()?.max(newest.ts),
-        };
-        let alone =
-            |backup: &Manifest| Ok(Plan { ts: backup.ts, backups: self.chain(backup)?, changes: vec![] });
-        if let Some(backup) = backups.iter().rfind(|backup| backup.ts == ts) {
+        match (moment.at, named) {
+            (_, None) if self.is_ambiguous() => wrong(
+                "two clusters have written here, and the file OWNER is lost: name a backup of the one you want",
+            ),
+            (Some(at), _) => self.plan_at(&backups, named, at),
+            (None, Some(named)) => self.rolled_from(named, named.ts),
+            (None, None) => self
+                .plan_at(&backups, None, self.end()?.max(newest.ts))
+                .or_else(|error| self.before_damage(&backups).ok_or(error)),
+        }
+    }
+
+    fn plan_at(&self, backups: &[&Manifest], named: Option<&Manifest>, ts: Ts) -> Result<Plan> {
+        let alone = |backup: &Manifest| self.rolled_from(backup, backup.ts);
+        if let Some(backup) = backups.iter().rfind(|backup| backup.ts == ts && self.chain(backup).is_ok()) {
             return alone(backup);
         }
         // A time is given in milliseconds: that of a backup means the backup, if nothing else has it.
         match (
-            self.rolled(&backups, named, ts)?,
+            self.rolled(backups, named, ts)?,
             backups.iter().rfind(|backup| backup.ts.millis() == ts.millis()),
         ) {
             (Some(plan), _) => Ok(plan),
             (None, Some(backup)) => alone(backup),
             (None, None) => Err(self.nothing(&format!("no backup and archive lead to {}", time(ts)))),
         }
+    }
+
+    /// If the newest backup is damaged: the newest state that a whole one leads to.
+    fn before_damage(&self, backups: &[&Manifest]) -> Option<Plan> {
+        if self.unreadable.is_empty() && self.chain(backups.last()?).is_ok() {
+            return None;
+        }
+        let whole = backups.iter().rfind(|backup| self.chain(backup).is_ok())?;
+        self.rolled_from(whole, Ts::MAX).ok()
+    }
+
+    /// A backup, and the archive as far as it leads from there towards `until`.
+    pub(crate) fn rolled_from(&self, backup: &Manifest, until: Ts) -> Result<Plan> {
+        let histories = self.histories().into_iter().filter(|history| history.has(backup));
+        let (ts, changes) = match histories.max_by_key(|history| history.reach(backup)) {
+            Some(history) => (history.reach(backup).min(until), history.changes(backup.ts, until)),
+            None => (backup.ts, vec![]),
+        };
+        Ok(Plan { ts, backups: self.chain(backup)?, changes })
+    }
+
+    /// Whether a backup was taken under an archive that is gone, or that only begins later.
+    pub(crate) fn lacks_archive(&self, backup: &Manifest) -> bool {
+        let continues = |history: &History<'_>| {
+            history.has(backup) && (history.reach(backup) > backup.ts || history.last().end() <= backup.ts)
+        };
+        backup.stint.is_some() && !self.histories().iter().any(continues)
     }
 
     /// The spans of time, both ends included, that a whole cluster can be restored to; ascending.
@@ -165,10 +195,9 @@ impl Contents {
 
     /// Of the archive, if that tells which state is the newest.
     fn end(&self) -> Result<Ts> {
-        // The one that cannot be read may be newer.
-        if !self.unreadable.is_empty() {
-            return Err(self
-                .nothing("the newest state is not known: give a time, or remove the manifest that is lost"));
+        // Such a backup is whole, and probably the newest.
+        if let Some(error) = self.unreadable.iter().find(|error| matches!(error, Error::Newer { .. })) {
+            return wrong(format!("the newest state is not known: {error}"));
         }
         let stints = self.stints.values();
         if stints.clone().zip(stints.clone().skip(1)).any(|(one, next)| are_rivals(one, next, Ts::MAX)) {
@@ -218,6 +247,9 @@ impl Contents {
     fn named(&self, id: &BackupId, serves: impl Fn(&&Manifest) -> bool) -> Result<&Manifest> {
         let shown = id.0.escape_debug();
         match self.backup(id) {
+            None if self.foreign.iter().any(|backup| backup.id == *id) => {
+                wrong(format!("backup {shown} is of a cluster that has never owned this location"))
+            }
             None => Err(self.nothing(&format!("there is no backup {shown}"))),
             Some(backup) if serves(&backup) => Ok(backup),
             Some(backup) => wrong(format!(

@@ -1,4 +1,5 @@
-//! Removing what no moment since a horizon needs. The newest backup always stays, of the cluster and of each database.
+//! Removing what no moment since a horizon needs. The newest whole backup always stays, of the cluster and of each
+//! database: nothing is removed before the backup that replaces it has been read.
 //!
 //! Manifests go first, the newest first: whenever it is interrupted, what is listed can be restored.
 
@@ -11,17 +12,21 @@ use crate::archive::SegmentFile;
 use crate::error::wrong;
 use crate::manifest::BACKUPS;
 use crate::store::Listed;
-use crate::{BackupId, Contents, Manifest, Moment, Repository, Result, Work};
+use crate::take::check_files;
+use crate::verify::read_part;
+use crate::{BackupId, Contents, Error, Manifest, Moment, Repository, Result, Work};
 
 /// Parts without a manifest are a backup that was broken off, when none has been added for this long.
 const LEFT_OVER: Duration = Duration::from_secs(3600);
 
 /// What has been removed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub struct Pruned {
     pub backups: usize,
     pub files: usize,
     pub bytes: u64,
+    /// Damage because of which older files were kept.
+    pub faults: Vec<Error>,
 }
 
 pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> Result<Pruned> {
@@ -32,7 +37,14 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
     if let Some(error) = contents.unreadable.pop() {
         return wrong(format!("nothing is pruned: {error}; remove that file if it is lost"));
     }
-    let (kept, archive_from) = needed(&contents, before(now, keep));
+    if contents.is_ambiguous() {
+        return wrong("nothing is pruned: two clusters have written here, and the file OWNER is lost");
+    }
+    let horizon = before(now, keep);
+    while let Err(error) = check_replacements(work, repository, &contents, horizon) {
+        contents.mark_damaged(repository, error)?;
+    }
+    let (kept, archive_from) = needed(&contents, horizon);
     let gone: Vec<&Manifest> =
         contents.backups.iter().rev().filter(|backup| !kept.contains(&backup.id)).collect();
     gone.iter().try_for_each(|backup| repository.store.remove(work, &[&backup.id.manifest_file()]))?;
@@ -43,18 +55,45 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
             files.extend(parts);
         }
     }
-    files.extend(contents.archive.iter().filter(|file| {
-        // Also what a crash has left of one.
-        let name = file
-            .name
-            .split_once('.')
-            .filter(|_| file.name.ends_with(".tmp"))
-            .map_or(&*file.name, |(name, _)| name);
-        SegmentFile::parse(name).is_some_and(|segment| segment.to <= archive_from)
-    }));
+    files.extend(expired_segments(&contents, archive_from).into_iter().map(|(file, _)| file));
     files.sort_by_key(|file| &file.name);
     repository.store.remove(work, &files.iter().map(|file| &file.name[..]).collect::<Vec<_>>())?;
-    Ok(Pruned { backups: gone.len(), files: files.len(), bytes: files.iter().map(|file| file.bytes).sum() })
+    let (backups, files, bytes) = (gone.len(), files.len(), files.iter().map(|file| file.bytes).sum());
+    Ok(Pruned { backups, files, bytes, faults: contents.damaged.into_values().collect() })
+}
+
+/// Reads the backups before the horizon that stay, if they replace a file that is about to be removed.
+fn check_replacements(work: &Work, repository: &Repository, contents: &Contents, horizon: Ts) -> Result<()> {
+    let (kept, archive_from) = needed(contents, horizon);
+    let (staying, gone): (Vec<&Manifest>, Vec<_>) =
+        contents.backups.iter().partition(|backup| kept.contains(&backup.id));
+    let first_expired = expired_segments(contents, archive_from).into_iter().map(|(_, to)| to).min();
+    for backup in staying.into_iter().filter(|backup| backup.ts < horizon && contents.chain(backup).is_ok()) {
+        check_files(work, repository, backup)?;
+        let replaces_segments = backup.database.is_none() && first_expired.is_some_and(|to| to <= backup.ts);
+        if replaces_segments || gone.iter().any(|gone| gone.database == backup.database) {
+            (0..backup.parts.len())
+                .try_for_each(|part| read_part(work, repository, backup, part).map(drop))?;
+        }
+    }
+    Ok(())
+}
+
+/// The files of the archive up to a timestamp, each with its end. The stint of a later backup keeps its last segment, by which
+/// `verify` tells an archive that has ended from one that is lost.
+fn expired_segments(contents: &Contents, until: Ts) -> Vec<(&Listed, Ts)> {
+    let stints =
+        contents.backups.iter().filter(|backup| backup.ts >= until).filter_map(|backup| backup.stint);
+    let ends: BTreeSet<_> =
+        stints.filter_map(|start| contents.stints.get(&Ts(start))).map(|it| (it.stint, it.end())).collect();
+    let expired = contents.archive.iter().filter_map(|file| {
+        // Also what a crash has left of one.
+        let temporary = file.name.split_once('.').filter(|_| file.name.ends_with(".tmp"));
+        let SegmentFile { stint, to, .. } =
+            SegmentFile::parse(temporary.map_or(&*file.name, |(name, _)| name))?;
+        (to <= until && !ends.contains(&(stint, to))).then_some((file, to))
+    });
+    expired.collect()
 }
 
 fn before(now: Ts, time: Duration) -> Ts {
@@ -63,18 +102,20 @@ fn before(now: Ts, time: Duration) -> Ts {
 
 /// The backups that stay, and the timestamp behind which the archive does.
 fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
-    let is_sound = |backup: &&Manifest| contents.chain(backup).is_ok();
-    let (older, newer): (Vec<&Manifest>, Vec<_>) =
-        contents.backups.iter().partition(|backup| backup.ts < horizon);
-    let last_older: BTreeMap<_, _> =
-        older.into_iter().filter(is_sound).map(|backup| (&backup.database, backup)).collect();
+    let whole =
+        contents.backups.iter().filter(|backup| backup.ts < horizon && contents.chain(backup).is_ok());
+    let last_whole: BTreeMap<_, _> = whole.map(|backup| (&backup.database, backup)).collect();
+    // Damaged ones too: the operator may have a copy of the file.
+    let unreplaced = contents.backups.iter().filter(|backup| {
+        last_whole.get(&backup.database).is_none_or(|last| backup.ts > last.ts || backup.id == last.id)
+    });
     // After a directory was set back, these may begin with an older one.
     let plans = [Some(horizon), None].map(|at| contents.plan(&Moment { at, ..Moment::default() }).ok());
     let planned = plans.iter().flatten().filter_map(|plan| plan.backups.last());
-    let wanted: Vec<&Manifest> = newer.into_iter().chain(last_older.into_values()).chain(planned).collect();
+    let wanted: Vec<&Manifest> = unreplaced.chain(planned).collect();
     let of_cluster = wanted.iter().filter(|backup| backup.database.is_none());
     let archive_from = of_cluster.map(|backup| backup.ts).min().unwrap_or(Ts::ZERO);
-    let mut kept = BTreeSet::new();
+    let mut kept: BTreeSet<_> = contents.foreign.iter().map(|backup| backup.id.clone()).collect();
     for backup in wanted {
         let mut next = Some(backup);
         while let Some(backup) = next.filter(|backup| kept.insert(backup.id.clone())) {

@@ -3,18 +3,21 @@
 //! | file | content |
 //! |---|---|
 //! | `PHANTOMDB-BACKUPS` | JSON of `Marker`, in an `envelope` that is never encrypted |
+//! | `OWNER` | the cluster that may write here (`owner`) |
 //! | `manifests/<id>` | a complete backup (`manifest`) |
 //! | `backups/<id>/rows-<n>`, `chunks-<n>` | its parts (`take`) |
 //! | `archive/<stint>/<segment>` | commits (`archive`) |
 //!
-//! No file changes once it is there.
+//! No file but `OWNER` changes once it is there.
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::Arc;
 
 use object_store::PutMode;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use storage::kvf::KvfReader;
 use storage::vfs::MemoryFile;
@@ -66,6 +69,8 @@ pub struct Repository {
     pub(crate) id: Hex,
     key: Option<Key>,
     features: Arc<dyn Features>,
+    /// Of the files that were read. A file that is written may be made of them.
+    features_read: Mutex<BTreeSet<String>>,
 }
 
 impl Repository {
@@ -89,7 +94,7 @@ impl Repository {
             }
             (None, Some(_)) => return wrong(format!("the backups at {} are not encrypted", store.name())),
         };
-        Ok(Repository { store, id: marker.id, key, features })
+        Ok(Repository { store, id: marker.id, key, features, features_read: Mutex::default() })
     }
 
     /// Begins one, unless the location has one.
@@ -114,9 +119,23 @@ impl Repository {
 
     /// Answers the bytes of the file.
     pub(crate) fn put(&self, work: &Work, name: &str, body: &[u8]) -> Result<u64> {
-        let file = envelope::close(name, &self.features.in_use(), self.key.as_ref(), body);
+        let mut features = self.features_read.lock().clone();
+        features.extend(self.features.in_use());
+        let file = envelope::close(name, &Vec::from_iter(features), self.key.as_ref(), body);
         let bytes = file.len() as u64;
         self.store.put(work, name, file, PutMode::Overwrite).map(|()| bytes)
+    }
+
+    /// Writes a file that holds no rows, and so needs no feature.
+    pub(crate) fn put_json(
+        &self,
+        work: &Work,
+        name: &str,
+        value: &impl Serialize,
+        mode: PutMode,
+    ) -> Result<()> {
+        let json = serde_json::to_vec(value).expect("the value is plain data");
+        self.store.put(work, name, envelope::close(name, &[], self.key.as_ref(), &json), mode)
     }
 
     pub(crate) fn get(&self, work: &Work, name: &str) -> Result<Vec<u8>> {
@@ -157,7 +176,13 @@ impl Repository {
 
     fn body(&self, name: &str, file: Option<Vec<u8>>) -> Result<Vec<u8>> {
         let file = file.ok_or_else(|| Error::Missing { file: self.store.show(name) })?;
-        let opened = envelope::open(name, |feature| self.features.is_known(feature), self.key.as_ref(), file);
+        let is_known = |feature: &str| {
+            self.features
+                .is_known(feature)
+                .then(|| self.features_read.lock().insert(feature.to_owned()))
+                .is_some()
+        };
+        let opened = envelope::open(name, is_known, self.key.as_ref(), file);
         opened.map_err(|fault| error_of(fault, self.store.show(name)))
     }
 }

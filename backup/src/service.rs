@@ -18,7 +18,7 @@ use txn::{ReadView, ToTheEnd, TxnDb};
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{Error, Features, Place, Repository, Result, Schedule, Work};
+use crate::{Claim, ClusterId, Error, Features, Place, Repository, Result, Schedule, Work};
 
 /// Each archive copies all commits.
 const MOST_SCHEDULES: usize = 8;
@@ -102,22 +102,34 @@ impl Service {
         Ok(())
     }
 
+    /// The id in this cluster's manifests; `None` before its first backup.
+    pub fn cluster(&self) -> Option<ClusterId> {
+        self.state.cluster()
+    }
+
+    /// Opens a repository for writing.
+    async fn claim(&self, place: &Place, claim: Claim) -> Result<(Repository, ClusterId)> {
+        let (writer, place, features) = (self.state.writer().await?, place.clone(), self.features.clone());
+        Work::run(move |work| {
+            let repository = Repository::open(work, &place, features)?;
+            writer.claim(work, &repository, claim).map(|()| (repository, writer.cluster))
+        })
+        .await
+    }
+
     fn archiving_to(&self, target: &Target) -> Option<Arc<Run>> {
         self.runs.lock().values().find(|run| run.target == *target && run.schedule.archive).cloned()
     }
 
     /// Begins a repository at the schedule's place, if there is none.
-    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule) -> Result<()> {
+    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule, claim: Claim) -> Result<()> {
         let target =
             Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
-        let (place, features) = (schedule.place.clone(), self.features.clone());
         let mut scheduled =
             Scheduled { schedule, target, repository: None, is_paused: false, archived: None };
         check_room(&self.state.get().schedules, &scheduled)?;
-        let opened = Work::run(move |work| {
-            Repository::create(work, &place).and_then(|()| Repository::open(work, &place, features))
-        });
-        scheduled.repository = Some(opened.await?.id);
+        create(scheduled.schedule.place.clone()).await?;
+        scheduled.repository = Some(self.claim(&scheduled.schedule.place, claim).await?.0.id);
         let service = self.clone();
         ToTheEnd::new(async move {
             let added = scheduled.clone();
@@ -198,6 +210,10 @@ impl Run {
         self.tasks.close();
         self.tasks.wait().await;
     }
+}
+
+async fn create(place: Place) -> Result<()> {
+    Work::run(move |work| Repository::create(work, &place)).await
 }
 
 fn check_room(schedules: &[Scheduled], new: &Scheduled) -> Result<()> {

@@ -1,24 +1,40 @@
-//! What the cluster remembers of its backups: one row, `table prefix (sid 7, index 0) · 0`, JSON of `State`.
+//! What the cluster remembers of its backups: rows of JSON under `table prefix (sid 7, index 0) · one byte`.
 //!
-//! It is in no backup. So a restored cluster writes nowhere until it is told to, and begins with a full backup. And a
+//! | byte | row |
+//! |---|---|
+//! | 0 | `State`. Version 0.1 rewrites it without the fields that it does not know |
+//! | 1 | `ClusterId`, from the first backup on |
+//! | 2 | `Origin`, in a cluster that was restored |
+//!
+//! They are in no backup. So a restored cluster writes nowhere until it is told to, and begins with a full backup. And a
 //! parent is always a backup of the cluster's own past, also in a data directory that was copied.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use storage::Ts;
 use storage::engine::Span;
 use storage::key::{prefix_end, table_prefix};
+use storage::mvcc::{self, TxnTag, Version};
 use txn::{Key, ToTheEnd, TxnDb, TxnOptions};
 
 use crate::manifest::{Hex, number};
-use crate::{BackupId, Place, Result};
+use crate::owner::{Origin, Writer};
+use crate::{BackupId, ClusterId, Place, Result};
 
 const SID: u64 = 7;
 /// Locations whose last backup is remembered, besides those of schedules. The next one to a forgotten location is full.
 const MOST_REMEMBERED: usize = 64;
+
+#[derive(Clone, Copy)]
+enum Row {
+    State = 0,
+    Cluster = 1,
+    Origin = 2,
+}
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct State {
@@ -85,6 +101,11 @@ impl State {
         self.last.iter().find(|last| last.target == *target)
     }
 
+    /// Whether a backup is the last one of some target.
+    pub(crate) fn has_taken(&self, id: &BackupId) -> bool {
+        self.last.iter().any(|last| last.id == *id)
+    }
+
     pub(crate) fn remember(&mut self, last: Last) {
         self.last.retain(|other| other.target != last.target);
         self.last.push(last);
@@ -101,29 +122,44 @@ impl State {
     }
 }
 
-/// The row, and its copy in memory.
+/// The rows, and their copy in memory.
 pub(crate) struct Remembered {
     db: Arc<TxnDb>,
     state: Mutex<State>,
+    cluster: tokio::sync::OnceCell<ClusterId>,
+    origin: Option<Origin>,
     writing: tokio::sync::Mutex<()>,
 }
 
 impl Remembered {
     pub(crate) async fn load(db: &Arc<TxnDb>) -> Result<Arc<Remembered>> {
-        let state = match db.view(db.snapshot_ts()).get(&key()).await? {
-            Some(row) => serde_json::from_slice(&row)
-                .map_err(|_| storage::Error::Malformed { what: "state of backups" })?,
-            None => State::default(),
-        };
         Ok(Arc::new(Remembered {
             db: db.clone(),
-            state: Mutex::new(state),
+            state: Mutex::new(read(db, Row::State).await?.unwrap_or_default()),
+            cluster: tokio::sync::OnceCell::new_with(read(db, Row::Cluster).await?),
+            origin: read(db, Row::Origin).await?,
             writing: tokio::sync::Mutex::new(()),
         }))
     }
 
     pub(crate) fn get(&self) -> State {
         self.state.lock().clone()
+    }
+
+    /// `None`: the cluster has never written a backup.
+    pub(crate) fn cluster(&self) -> Option<ClusterId> {
+        self.cluster.get().copied()
+    }
+
+    /// The first call commits the cluster's id, whoever has stopped waiting.
+    pub(crate) fn writer(self: &Arc<Self>) -> ToTheEnd<Result<Writer>> {
+        let own = self.clone();
+        ToTheEnd::new(async move {
+            let drawn = ClusterId(rand::random());
+            let store = || async { write(&own.db, Row::Cluster, &drawn).await.map(|()| drawn) };
+            let cluster = *own.cluster.get_or_try_init(store).await?;
+            Ok(Writer { cluster, origin: own.origin.clone(), state: own.get(), now: own.db.clock() })
+        })
     }
 
     /// Commits a change, whoever has stopped waiting.
@@ -136,18 +172,41 @@ impl Remembered {
             let _in_order = own.writing.lock().await;
             let mut state = own.get();
             let answer = change(&mut state)?;
-            let mut txn = own.db.begin(TxnOptions::default());
-            txn.start_statement();
-            txn.put(key(), serde_json::to_vec(&state).expect("the state is plain data").into());
-            txn.commit().await?;
+            write(&own.db, Row::State, &state).await?;
             *own.state.lock() = state;
             Ok(answer)
         })
     }
 }
 
-fn key() -> Key {
-    [table_prefix(SID, 0), vec![0]].concat().into()
+fn key(row: Row) -> Key {
+    [table_prefix(SID, 0), vec![row as u8]].concat().into()
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("the state is plain data")
+}
+
+async fn read<T: DeserializeOwned>(db: &Arc<TxnDb>, row: Row) -> Result<Option<T>> {
+    let found = db.view(db.snapshot_ts()).get(&key(row)).await?;
+    let decoded = found.map(|json| serde_json::from_slice(&json)).transpose();
+    Ok(decoded.map_err(|_| storage::Error::Malformed { what: "state of backups" })?)
+}
+
+async fn write(db: &Arc<TxnDb>, row: Row, value: &impl Serialize) -> Result<()> {
+    let mut txn = db.begin(TxnOptions::default());
+    txn.start_statement();
+    txn.put(key(row), encode(value).into());
+    txn.commit().await?;
+    Ok(())
+}
+
+/// Adds the row to a store that is being restored to `ts`. Blocks.
+pub(crate) fn import_origin(db: &Arc<TxnDb>, origin: &Origin, ts: Ts) -> Result<()> {
+    let (mut key, mut value) = (key(Row::Origin).to_vec(), vec![]);
+    mvcc::push_suffix(&mut key, ts);
+    mvcc::push_version(&mut value, Version { tag: TxnTag(0), row: Some(&encode(origin)) });
+    Ok(db.import(&mut |file| file.add(&key, &value))?)
 }
 
 /// All keys that a backup of the cluster holds.

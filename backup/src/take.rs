@@ -20,6 +20,7 @@ use storage::{Ts, mvcc};
 use txn::{Export, KvBlock};
 
 use crate::manifest::Part;
+use crate::owner::require_owner;
 use crate::{Error, Manifest, Repository, Result, Work};
 use chunk::{Chunk, KeySum};
 use pace::Pace;
@@ -71,6 +72,7 @@ pub(crate) fn take(
     }
     manifest.parts = comparison.finish()?;
     check_files(work, repository, &manifest)?;
+    manifest.cluster.map_or(Ok(()), |cluster| require_owner(work, repository, cluster))?;
     let json = serde_json::to_vec(&manifest).expect("a manifest is plain data");
     repository.put(work, &manifest.id.manifest_file(), &json)?;
     Ok(manifest)

@@ -1,11 +1,15 @@
 //! Reading all of a repository, to learn before the bad day whether it can be restored.
 
+use std::path::Path;
+use std::sync::Arc;
+
+use storage::Ts;
 use storage::kvf::KvfReader;
 
-use crate::archive::SegmentFile;
+use crate::archive::read::{Changes, read};
+use crate::owner::OWNER;
 use crate::take::chunk::Chunk;
-use crate::take::parts::FILE_BYTES;
-use crate::{Contents, Error, Manifest, Moment, Repository, Result, Work, time};
+use crate::{Contents, Error, GivenUp, Image, Manifest, Moment, Repository, Result, Work, time};
 
 /// What was read, and what is wrong.
 #[derive(Debug, Default)]
@@ -16,30 +20,74 @@ pub struct Verified {
     pub faults: Vec<Error>,
 }
 
-pub fn verify(work: &Work, repository: &Repository) -> Result<Verified> {
-    let mut contents = Contents::read(work, repository)?;
+/// Reads every file. If all are whole, it merges them as a restore does, and sorts the archive in `scratch` for that.
+pub fn verify(work: &Work, repository: Repository, given_up: &GivenUp, scratch: &Path) -> Result<Verified> {
+    let mut contents = Contents::read(work, &repository)?;
     let faults = std::mem::take(&mut contents.unreadable);
     let mut found = Verified { backups: contents.backups.len(), faults, ..Verified::default() };
+    found.faults.extend(ownership_faults(&repository, &mut contents));
     for backup in &contents.backups {
         found.faults.extend(contents.chain(backup).err());
         for part in 0..backup.parts.len() {
-            found.note(read_part(work, repository, backup, part))?;
+            found.note(read_part(work, &repository, backup, part))?;
         }
     }
-    let mut files = vec![];
-    for (last, bytes) in contents.stints.values().flat_map(|written| &written.segments) {
-        files.extend(
-            (0..last.number)
-                .map(|number| (SegmentFile { number, is_last: false, ..*last }.name(), FILE_BYTES)),
-        );
-        files.push((last.name(), *bytes));
+    for written in contents.stints.values() {
+        let files = Changes::all(&written.segments);
+        read(work, &repository, &files, |_, file| found.note(file.and_then(|file| count(&file))))?;
     }
-    let files: Vec<_> = files.iter().map(|(name, bytes)| (&name[..], *bytes)).collect();
-    repository.get_each(work, &files, |name, body| {
-        found.note(body.and_then(|body| count(&repository.sorted(name, body)?)))
-    })?;
     found.faults.extend(gaps(&contents));
+    if found.faults.is_empty() {
+        found.faults = merge_faults(work, &Arc::new(repository), &contents, given_up, scratch)?;
+    }
     Ok(found)
+}
+
+fn ownership_faults(repository: &Repository, contents: &mut Contents) -> Vec<Error> {
+    let is_missing = contents.owner.is_none() && contents.clusters().next().is_some();
+    let missing = is_missing.then(|| Error::Missing { file: repository.store.show(OWNER) });
+    let damaged = contents.owner.take_if(|owner| owner.is_err()).and_then(Result::err);
+    let foreign = contents.foreign.iter().map(|backup| {
+        let file = repository.store.show(&backup.id.manifest_file());
+        Error::Wrong(format!("backup file \"{file}\" is of a cluster that has never owned this location"))
+    });
+    missing.into_iter().chain(damaged).chain(foreign).collect()
+}
+
+/// The last backup of each chain. Its merge has the others as layers.
+fn chain_ends(contents: &Contents) -> impl Iterator<Item = &Manifest> {
+    let is_parent =
+        |backup: &Manifest| contents.backups.iter().any(|it| it.parent.as_ref() == Some(&backup.id));
+    contents.backups.iter().filter(move |backup| !is_parent(backup))
+}
+
+/// Merges each chain with the archive up to the next backup.
+fn merge_faults(
+    work: &Work,
+    repository: &Arc<Repository>,
+    contents: &Contents,
+    given_up: &GivenUp,
+    scratch: &Path,
+) -> Result<Vec<Error>> {
+    let mut faults = vec![];
+    for backup in chain_ends(contents) {
+        let next = contents.backups.iter().find(|next| next.ts > backup.ts && next.database.is_none());
+        let plan = contents.rolled_from(backup, next.map_or(Ts::MAX, |next| next.ts))?;
+        match Image::open(work, repository.clone(), &plan, given_up, scratch)
+            .and_then(|image| image.dry_run(work))
+        {
+            Ok(()) => {}
+            Err(
+                error @ (Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) | Error::GivenUp),
+            ) => {
+                return Err(error);
+            }
+            Err(error) => {
+                faults.push(Error::Wrong(format!("backup {} cannot be restored: {error}", backup.id)))
+            }
+        }
+    }
+    Ok(faults)
 }
 
 impl Verified {
@@ -55,7 +103,7 @@ impl Verified {
     }
 }
 
-fn read_part(work: &Work, repository: &Repository, backup: &Manifest, part: usize) -> Result<u64> {
+pub(crate) fn read_part(work: &Work, repository: &Repository, backup: &Manifest, part: usize) -> Result<u64> {
     Chunk::of_part(work, repository, backup, part)?;
     let name = backup.id.rows_file(part);
     let entries = count(&repository.sorted(&name, repository.get(work, &name)?)?)?;
@@ -75,7 +123,7 @@ fn count(file: &KvfReader) -> Result<u64> {
     Ok(entries)
 }
 
-/// Segments that are missing between others, or between the newest backup and the end.
+/// Segments that are missing between others or behind a backup, or the lack of a backup to begin with.
 fn gaps(contents: &Contents) -> Vec<Error> {
     let mut gaps = vec![];
     for written in contents.stints.values() {
@@ -91,7 +139,11 @@ fn gaps(contents: &Contents) -> Vec<Error> {
             }
         }
     }
-    if gaps.is_empty() && !contents.stints.is_empty() {
+    // `prune` keeps the other backups of a chain for longer than their archive.
+    for backup in chain_ends(contents).filter(|backup| contents.lacks_archive(backup)) {
+        gaps.push(Error::Wrong(format!("the archive lacks the commits after backup {}", backup.id)));
+    }
+    if gaps.is_empty() && (contents.backups.is_empty() || !contents.stints.is_empty()) {
         gaps.extend(contents.plan(&Moment::default()).err());
     }
     gaps

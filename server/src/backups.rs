@@ -1,27 +1,23 @@
-//! Backups as SQL asks for them, done by the crate `backup`. The command line: `commands` looks after a location, `client`
-//! asks a server for a backup, `restore` makes a data directory.
+//! Backups as SQL asks for them, done by the crate `backup`; RESTORE reads an `image`. The command line: `commands` looks
+//! after a location, `client` asks a server for a backup, `restore` makes a data directory.
 
 mod client;
 pub mod commands;
+mod image;
 pub mod restore;
 
 use crate::store::{self, Store};
-use backup::{BackupId, Contents, Features, GivenUp, Order, Repository, Service, Work};
+use backup::{BackupId, Claim, Features, GivenUp, Order, Repository, Restore, Service, Work};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupOrder, Backups, Image, ImageScan, Moment, Place, ProgressRow, Schedule, ScheduleRow, Steer, Taken,
+    BackupImage, BackupOrder, Backups, Moment, Place, ProgressRow, Schedule, ScheduleRow, Steer, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use storage::Ts;
-use storage::engine::Span;
-use txn::{KvBlock, TxnDb};
-
-/// Bytes of rows that a restore takes at once.
-const BLOCK_BYTES: usize = 1 << 20;
+use txn::TxnDb;
 
 /// The backups of one lease.
 pub(crate) struct LeaderBackups {
@@ -68,14 +64,15 @@ impl LeaderBackups {
 
 impl Backups for LeaderBackups {
     fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>> {
-        let BackupOrder { place, incremental, view, database, pid } = order;
+        let BackupOrder { place, take_over, incremental, view, database, pid } = order;
         let database = database.map(|only| backup::Database {
             oid: only.oid.0,
             name: only.name,
             spans: only.spans,
             view,
         });
-        let order = Order { place: place_of(place), incremental, database, pid: Some(pid), schedule: None };
+        let (place, claim) = (place_of(place), claim_of(take_over));
+        let order = Order { place, claim, incremental, database, pid: Some(pid), schedule: None };
         async move {
             self.require_elsewhere(&order.place)?;
             let backup = self.service.take(order).await.map_err(sql_error)?;
@@ -85,7 +82,7 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn Image>>> {
+    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn BackupImage>>> {
         let moment = backup::Moment {
             at: moment.at,
             backup: moment.backup.map(BackupId),
@@ -96,23 +93,23 @@ impl Backups for LeaderBackups {
             if moment.at.is_some() || moment.backup.is_none() {
                 self.service.catch_up(&place, moment.at).await.map_err(sql_error)?;
             }
+            let cluster = self.service.cluster();
             let opened = Work::run(move |work| {
-                let repository = Arc::new(Repository::open(work, &place, features)?);
-                let plan = Contents::read(work, &repository)?.plan(&moment)?;
-                backup::Image::open(work, repository, plan, &given_up(), &scratch)
+                let restore = Restore::new(work, Repository::open(work, &place, features)?, moment)?;
+                image::Opened::new(work, restore, scratch, cluster)
             });
-            Ok(Box::new(Opened(opened.await.map_err(sql_error)?)) as _)
+            Ok(Box::new(opened.await.map_err(sql_error)?) as _)
         }
         .boxed()
     }
 
-    fn add_schedule(&self, schedule: Schedule) -> BoxFuture<'_, Result<()>> {
+    fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>> {
         let Schedule { id: Oid(id), name, place, every, full_every, keep, archive } = schedule;
         let schedule =
             backup::Schedule { id, name, place: place_of(place), every, full_every, keep, archive };
         async move {
             self.require_elsewhere(&schedule.place)?;
-            self.service.add_schedule(schedule).await.map_err(sql_error)
+            self.service.add_schedule(schedule, claim_of(take_over)).await.map_err(sql_error)
         }
         .boxed()
     }
@@ -161,42 +158,8 @@ impl Backups for LeaderBackups {
     }
 }
 
-struct Opened(backup::Image);
-
-/// `None` at the end.
-struct Scan(Option<backup::Rows>);
-
-impl Image for Opened {
-    fn ts(&self) -> Ts {
-        self.0.ts()
-    }
-
-    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
-        Box::new(Scan(Some(self.0.rows(span))))
-    }
-}
-
-impl ImageScan for Scan {
-    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
-        async move {
-            out.clear();
-            let Some(mut rows) = self.0.take() else { return Ok(false) };
-            let mut block = std::mem::take(out);
-            let read = Work::run(move |work| {
-                while block.bytes() < BLOCK_BYTES {
-                    if !rows.advance(work)? {
-                        return Ok((None, block));
-                    }
-                    let (key, row) = rows.current()?;
-                    block.push(key, row);
-                }
-                Ok((Some(rows), block))
-            });
-            (self.0, *out) = read.await.map_err(sql_error)?;
-            Ok(!out.is_empty())
-        }
-        .boxed()
-    }
+fn claim_of(take_over: bool) -> Claim {
+    if take_over { Claim::TakeOver } else { Claim::IfFree }
 }
 
 fn given_up() -> GivenUp {
@@ -211,6 +174,10 @@ fn sql_error(error: backup::Error) -> SqlError {
     use backup::Error;
     let code = match error {
         Error::Txn(error) => return sql::txn_error(error),
+        Error::NotOwner { .. } => {
+            return SqlError::new(SqlState::OBJECT_IN_USE, error.to_string())
+                .with_hint("Use another location. If this cluster replaces that one, add WITH (take_over).");
+        }
         Error::Wrong(_) => SqlState::INVALID_PARAMETER_VALUE,
         Error::Taken(_) => SqlState::DUPLICATE_OBJECT,
         Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) => SqlState::IO_ERROR,

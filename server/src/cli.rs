@@ -128,7 +128,7 @@ pub enum BackupCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Read every file; fails if one is damaged or missing
+    /// Read every file and merge them as a restore does; fails if one is damaged or missing
     Verify {
         #[command(flatten)]
         place: BackupPlace,
@@ -136,7 +136,7 @@ pub enum BackupCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Remove what only older moments need; the newest backup stays
+    /// Remove what only older moments need; the newest whole backup stays
     Prune {
         #[command(flatten)]
         place: BackupPlace,

@@ -78,11 +78,16 @@ impl Session {
         ask(&self.client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
     }
 
-    /// Runs statements; their notices.
+    /// Runs statements; their notices, without the one that names the source of every restore.
     async fn run(&self, sql: &str) -> Vec<String> {
         self.notices.lock().clear();
         self.rows(sql).await;
-        std::mem::take(&mut *self.notices.lock())
+        self.notices
+            .lock()
+            .iter()
+            .filter(|notice| !notice.starts_with("restoring the state"))
+            .cloned()
+            .collect()
     }
 
     /// `error` is how SQLSTATE and message begin.

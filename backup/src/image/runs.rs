@@ -10,7 +10,7 @@ use storage::vfs::{RealVfs, Vfs, VfsFile};
 use txn::KvBlock;
 
 use super::merge::{Layer, Overlay, user};
-use crate::plan::Changes;
+use crate::archive::read::{Changes, read};
 use crate::{Repository, Result, Work};
 
 /// Bytes that are sorted in memory.
@@ -40,11 +40,9 @@ impl Runs {
         scratch: &Path,
         mut note: impl FnMut(&[u8], &[u8]) -> Result<()>,
     ) -> Result<Runs> {
-        let (mut runs, mut versions, mut next) = (Runs::default(), KvBlock::new(), changes.iter());
-        let files: Vec<_> = changes.iter().map(|changes| (&changes.name[..], changes.bytes)).collect();
-        repository.get_each(work, &files, |name, body| {
-            let Changes { from, to, .. } = next.next().expect("files come in order");
-            let file = repository.sorted(name, body?)?;
+        let (mut runs, mut versions) = (Runs::default(), KvBlock::new());
+        read(work, repository, changes, |Changes { from, to, .. }, file| {
+            let file = file?;
             let mut cursor = file.cursor();
             while cursor.advance()? {
                 let (_, ts) = mvcc::split(cursor.key())?;

@@ -1,5 +1,6 @@
 //! One backup as a layer: its parts are fetched as the keys come to them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -36,6 +37,21 @@ impl Stored {
     pub(super) fn read(self: &Arc<Self>, span: &Span) -> Box<dyn Layer> {
         let next_part = self.manifest.part_of(&span.lo);
         Box::new(Reader { backup: self.clone(), span: span.clone(), next_part, cursor: None, chunk: None })
+    }
+
+    /// Reads the parts that hold some of these spans, to find damage.
+    pub(super) fn check(&self, work: &Work, spans: &[Span]) -> Result<()> {
+        let parts = &self.manifest.parts;
+        let end = |span: &Span| parts.partition_point(|part| span.hi.is_empty() || part.first.0 < span.hi);
+        let wanted: BTreeSet<_> =
+            spans.iter().flat_map(|span| self.manifest.part_of(&span.lo)..end(span)).collect();
+        for part in wanted {
+            self.rows(work, part)?;
+            if self.manifest.parent.is_some() {
+                self.chunk(work, &parts[part].first.0)?;
+            }
+        }
+        Ok(())
     }
 
     fn rows(&self, work: &Work, part: usize) -> Result<Arc<KvfReader>> {

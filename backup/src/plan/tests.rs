@@ -1,7 +1,7 @@
 //! Repositories of names alone. Times are small numbers, and a backup's id is its time.
 
 use super::*;
-use crate::archive::Stint;
+use crate::archive::{SegmentFile, Stint};
 use crate::store::Listed;
 
 pub(crate) fn at(millis: u64) -> Ts {
@@ -13,6 +13,7 @@ pub(crate) fn contents(backups: &[[u64; 3]], stints: &[([u64; 4], &[u64])]) -> C
     let given = |millis: u64| Some(millis).filter(|millis| *millis != 0);
     let backup = |[ts, parent, stint]: &[u64; 3]| Manifest {
         id: BackupId(ts.to_string()),
+        cluster: None,
         ts: at(*ts),
         parent: given(*parent).map(|parent| BackupId(parent.to_string())),
         database: None,
@@ -48,7 +49,7 @@ fn without_segment(old: Contents, to: u64) -> Contents {
 fn told(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
     let moment = Moment { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
     let segment = |changes: &Changes| {
-        let file = SegmentFile::parse(&changes.name).unwrap();
+        let file = changes.file;
         format!("{}/{}<={}", file.stint.start.millis(), file.to.millis(), changes.to.millis())
     };
     match contents.plan(&moment) {
@@ -115,4 +116,20 @@ fn an_incremental_backup_without_its_parent_is_passed_over_or_named() {
     let all = contents(&[[12, 0, 10], [35, 22, 10]], &[([10, 0, 10, 0], &[30, 40])]);
     assert_eq!(told(&all, None, None), "12 10/30<=40 10/40<=40");
     assert!(told(&all, None, Some("35")).contains("manifests/22"));
+}
+
+#[test]
+fn a_damaged_backup_gives_way_to_an_older_one_unless_it_was_asked_for() {
+    let damaged = |mut all: Contents| {
+        all.damaged.insert(BackupId("35".into()), Error::Missing { file: "rows".into() });
+        all
+    };
+    let backups = [[12, 0, 10], [35, 0, 10], [38, 35, 10]];
+    let archived = damaged(contents(&backups, &[([10, 0, 10, 0], &[30, 40])]));
+    assert_eq!(told(&archived, None, None), "12 10/30<=40 10/40<=40");
+    assert_eq!(told(&archived, Some(35), None), "12 10/30<=35 10/40<=35");
+    assert_eq!(told(&archived, None, Some("38")), "backup file \"rows\" is missing");
+    let alone = damaged(contents(&backups, &[]));
+    assert_eq!(told(&alone, None, None), "12");
+    assert_eq!(told(&alone, Some(35), None), "backup file \"rows\" is missing");
 }

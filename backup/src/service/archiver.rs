@@ -14,7 +14,7 @@ use super::{Run, Service};
 use crate::archive::{self, Stint};
 use crate::error::wrong;
 use crate::state::Archived;
-use crate::{Repository, Result, Work};
+use crate::{Claim, Error, Repository, Result, Work};
 
 const TURN: Duration = Duration::from_secs(1);
 /// An empty segment says that nothing was committed.
@@ -166,6 +166,12 @@ impl Archiver {
             self.run.tell(&turn);
             match turn {
                 Ok(()) => succeeded = began,
+                // The new owner's history follows here. Should the location come back, a new one follows that.
+                Err(Error::NotOwner { .. }) => {
+                    self.run.now.lock().stint = None;
+                    let _ = timeout(QUIET_TURN, self.run.ending.cancelled()).await;
+                    return false;
+                }
                 Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > PATIENCE => return false,
                 Err(_) => {}
             }
@@ -200,6 +206,7 @@ impl Archiver {
     }
 
     async fn write(&mut self, window: Window) -> Result<()> {
+        let writer = self.service.state.writer().await?;
         let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
             return Ok(());
         };
@@ -212,7 +219,9 @@ impl Archiver {
                     Some(open) if open.is_there(work)? => open,
                     _ => Repository::open(work, &place, features.clone())?,
                 };
-                archive::write(work, repository.insert(open), stint, &feed, &window)
+                let open = repository.insert(open);
+                writer.claim(work, open, Claim::IfFree)?;
+                archive::write(work, open, stint, &feed, &window)
             };
             let (written, mut failed) = (write(), None);
             match written {

@@ -12,13 +12,14 @@ use super::Service;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
 use crate::take::{Progress, Source, check_files, take};
-use crate::{BackupId, Error, Manifest, Place, Repository, Result, Work, contents, time};
+use crate::{BackupId, Claim, ClusterId, Error, Manifest, Place, Repository, Result, Work, contents, time};
 
 /// Backups in a chain, the full one included: a restore reads all of them at once.
 const LONGEST_CHAIN: usize = 32;
 
 pub struct Order {
     pub place: Place,
+    pub claim: Claim,
     /// If the target's last backup is at the place, and its chain has room.
     pub incremental: bool,
     /// `None`: everything, as it is when the backup begins.
@@ -52,6 +53,7 @@ pub struct Running {
 
 pub(super) struct Watched {
     order: Order,
+    cluster: ClusterId,
     export: Export,
     spans: Vec<Span>,
     is_incremental: AtomicBool,
@@ -65,6 +67,10 @@ impl Service {
         let target =
             Target { location: location.identity(), database: order.database.as_ref().map(|only| only.oid) };
         let _turn = self.turn(&target).lock_owned().await;
+        if order.schedule.is_none() {
+            super::create(order.place.clone()).await?;
+        }
+        let (repository, cluster) = self.claim(&order.place, order.claim).await?;
         let stint = self.stint_of(&target).await;
         let (ts, spans) = match &order.database {
             Some(only) => (only.view.ts(), in_order(only.spans.clone())),
@@ -72,19 +78,14 @@ impl Service {
         };
         let last = self.state.get().last(&target).filter(|last| order.incremental && last.ts <= ts).cloned();
         let (export, is_incremental) = (self.db.export(ts).await?, AtomicBool::new(last.is_some()));
-        let watched = Arc::new(Watched { order, export, spans, is_incremental, progress: Mutex::default() });
+        let watched =
+            Arc::new(Watched { order, cluster, export, spans, is_incremental, progress: Mutex::default() });
         self.watch(&watched);
         let (location, snapshot) = (location.name(), time(ts));
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
 
-        let (features, parent) = (self.features.clone(), last.as_ref().map(|last| last.id.clone()));
-        let backup = Work::run(move |work| {
-            if watched.order.schedule.is_none() {
-                Repository::create(work, &watched.order.place)?;
-            }
-            watched.write(work, &Repository::open(work, &watched.order.place, features)?, parent, stint)
-        })
-        .await?;
+        let parent = last.as_ref().map(|last| last.id.clone());
+        let backup = Work::run(move |work| watched.write(work, &repository, parent, stint)).await?;
 
         let full = last.filter(|_| backup.parent.is_some()).map_or(ts, |last| last.full);
         let last = Last { target, id: backup.id.clone(), ts, full };
@@ -141,9 +142,11 @@ impl Service {
         running.push(Arc::downgrade(watched));
     }
 
-    /// The stint of the target's archive, if it has one; waits for it to begin.
+    /// The stint of the target's archive, if it has one; waits for its first segment, which `verify` looks for.
     async fn stint_of(&self, target: &Target) -> Option<Ts> {
-        let (start, _) = self.archiving_to(target)?.await_stint().await?;
+        let run = self.archiving_to(target)?;
+        let (start, _) = run.await_stint().await?;
+        run.catch_up(start).await;
         Some(start)
     }
 }
@@ -167,6 +170,7 @@ impl Watched {
         let id = BackupId::new(self.export.ts());
         let manifest = Manifest {
             id: id.clone(),
+            cluster: Some(self.cluster),
             ts: self.export.ts(),
             parent: parent.as_ref().map(|parent| parent.id.clone()),
             database: self.order.database.as_ref().map(|only| only.name.clone()),

@@ -1,4 +1,4 @@
-//! The backups of a schedule: each when it is due, and `prune` after it.
+//! The backups of a schedule: each when it is due, and `prune` after it. In between it compacts the archive.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,11 +8,12 @@ use tokio::time::Instant;
 
 use super::order::usable;
 use super::{Order, Run, Service};
-use crate::{Error, Repository, Result, Work, prune};
+use crate::{Claim, Error, Repository, Result, Work, compact, prune};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How often it looks whether the files of its last backup are still there.
 const CHECK_EVERY: Duration = Duration::from_secs(300);
+const COMPACTION_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause after a failure doubles from the first to the second.
 const RETRY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
 
@@ -23,7 +24,14 @@ enum Due {
 
 pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
     let (mut retry, mut checked) = (RETRY.0, None::<Instant>);
+    let mut compacted = Instant::now();
     loop {
+        if run.schedule.archive && compacted.elapsed() >= COMPACTION_INTERVAL {
+            if let Err(error) = compact_archive(&service, &run).await {
+                tracing::error!(schedule = run.schedule.name, %error, "could not merge files of the archive");
+            }
+            compacted = Instant::now();
+        }
         let mut due = due(&service, &run).await;
         if due.is_none() && checked.is_none_or(|checked| checked.elapsed() >= CHECK_EVERY) {
             checked = Some(Instant::now());
@@ -75,12 +83,21 @@ async fn is_lost(service: &Service, run: &Run) -> bool {
 
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     let (place, incremental) = (run.schedule.place.clone(), matches!(due, Due::Incremental));
-    let schedule = Some(run.schedule.id);
-    let taken =
-        service.take(Order { place: place.clone(), incremental, database: None, pid: None, schedule }).await;
+    let (schedule, claim) = (Some(run.schedule.id), Claim::IfFree);
+    let taken = service.take(Order { place, claim, incremental, database: None, pid: None, schedule }).await;
     // Also after a failure: the location may be full.
-    let (features, now, keep) = (service.features.clone(), service.db.clock(), run.schedule.keep);
-    let pruned =
-        Work::run(move |work| prune(work, &Repository::open(work, &place, features)?, now, keep)).await;
-    taken.and(pruned).map(drop)
+    taken.and(prune_expired(service, run).await)
+}
+
+async fn prune_expired(service: &Service, run: &Run) -> Result<()> {
+    let (repository, _) = service.claim(&run.schedule.place, Claim::IfFree).await?;
+    let (now, keep) = (service.db.clock(), run.schedule.keep);
+    let mut pruned = Work::run(move |work| prune(work, &repository, now, keep)).await?;
+    pruned.faults.pop().map_or(Ok(()), Err)
+}
+
+async fn compact_archive(service: &Service, run: &Run) -> Result<()> {
+    let ((repository, _), now) =
+        (service.claim(&run.schedule.place, Claim::IfFree).await?, service.db.clock());
+    Work::run(move |work| compact(work, &repository, now)).await
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use backup::{
-    Contents, Features, GivenUp, Image, Manifest, Moment, Order, Place, Repository, Schedule, Service, Work,
+    Claim, Features, GivenUp, Image, Manifest, Moment, Order, Place, Repository, Restore, Schedule, Service,
+    Work,
 };
 use bytes::Bytes;
 use cluster::{Node, NodeOptions, SystemEnv};
@@ -38,6 +39,11 @@ pub(crate) struct World {
     pub(crate) past: Vec<(Ts, Rows)>,
     pub(crate) random: StdRng,
     clock: Duration,
+}
+
+fn given_up() -> GivenUp {
+    let read = |key: &[u8], _: &[u8]| Ok(table(u32::from_be_bytes(*key.last_chunk().unwrap()).into()));
+    GivenUp { records: table(GIVEN_UP), read }
 }
 
 struct NoFeatures;
@@ -142,8 +148,14 @@ impl World {
     }
 
     pub(crate) async fn back_up(&self, incremental: bool) -> Manifest {
-        let order =
-            Order { place: self.place.clone(), incremental, database: None, pid: None, schedule: None };
+        let order = Order {
+            place: self.place.clone(),
+            claim: Claim::IfFree,
+            incremental,
+            database: None,
+            pid: None,
+            schedule: None,
+        };
         self.service.take(order).await.unwrap()
     }
 
@@ -152,7 +164,7 @@ impl World {
         let (name, place) = ("hourly".to_owned(), self.place.clone());
         let schedule =
             Schedule { id: 1, name, place, every: HOUR, full_every: HOUR, keep: HOUR, archive: true };
-        self.service.add_schedule(schedule).await.unwrap();
+        self.service.add_schedule(schedule, Claim::IfFree).await.unwrap();
         until(|| self.service.schedules()[0].last_backup.is_some()).await;
     }
 
@@ -169,18 +181,36 @@ impl World {
         Work::run(move |work| then(work, Repository::open(work, &place, Arc::new(NoFeatures))?)).await
     }
 
+    /// What `verify` finds.
+    pub(crate) async fn faults(&self) -> Vec<String> {
+        let scratch = self.dir.path().to_owned();
+        match self.with(move |work, repository| backup::verify(work, repository, &given_up(), &scratch)).await
+        {
+            Ok(found) => found.faults.iter().map(ToString::to_string).collect(),
+            Err(error) => vec![error.to_string()],
+        }
+    }
+
+    pub(crate) async fn plan(&self, at: Option<Ts>) -> backup::Result<Restore> {
+        self.with(move |work, repository| Restore::new(work, repository, Moment { at, ..Moment::default() }))
+            .await
+    }
+
+    async fn open(&self, mut restore: Restore) -> backup::Result<Image> {
+        let scratch = self.dir.path().to_owned();
+        Work::run(move |work| restore.open(work, &given_up(), &scratch)).await
+    }
+
     pub(crate) async fn image(&self, at: Option<Ts>) -> backup::Result<Image> {
-        let read = |key: &[u8], _: &[u8]| Ok(table(u32::from_be_bytes(*key.last_chunk().unwrap()).into()));
-        let (given_up, scratch) = (GivenUp { records: table(GIVEN_UP), read }, self.dir.path().to_owned());
-        self.with(move |work, repository| {
-            let plan = Contents::read(work, &repository)?.plan(&Moment { at, ..Moment::default() })?;
-            Image::open(work, Arc::new(repository), plan, &given_up, &scratch)
-        })
-        .await
+        self.open(self.plan(at).await?).await
     }
 
     pub(crate) async fn restored(&self, at: Option<Ts>, span: Span) -> backup::Result<Rows> {
-        let mut rows = self.image(at).await?.rows(span);
+        self.rows_of(self.plan(at).await?, span).await
+    }
+
+    pub(crate) async fn rows_of(&self, restore: Restore, span: Span) -> backup::Result<Rows> {
+        let mut rows = self.open(restore).await?.rows(span);
         Work::run(move |work| {
             let mut found = Rows::new();
             while rows.advance(work)? {

@@ -1,6 +1,6 @@
 //! `phantomdb backup`. All but `create` work on the location itself, and need no server.
 
-use super::{StoredFeatures, client};
+use super::{StoredFeatures, client, given_up};
 use crate::cli::{BackupCommand, BackupPlace};
 use crate::operate::{columns, json};
 use crate::start::{StartError, failed, print};
@@ -13,12 +13,15 @@ pub async fn run(command: BackupCommand) -> Result<(), StartError> {
     match command {
         BackupCommand::Create(create) => client::create(create).await,
         BackupCommand::List { place, json } => {
-            let contents = with(place, Contents::read).await?;
+            let contents = with(place, |work, repository| Contents::read(work, &repository)).await?;
             print(&if json { as_json(&contents)? } else { as_text(&contents) });
             all_of(&contents.unreadable)
         }
         BackupCommand::Verify { place, json: as_json } => {
-            let backup::Verified { backups, files, entries, faults } = with(place, backup::verify).await?;
+            let verify = |work: &Work, repository| {
+                backup::verify(work, repository, &given_up(), &std::env::temp_dir())
+            };
+            let backup::Verified { backups, files, entries, faults } = with(place, verify).await?;
             let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
             print(&match as_json {
                 true => json(
@@ -35,24 +38,24 @@ pub async fn run(command: BackupCommand) -> Result<(), StartError> {
             let keep = crate::config::time("keep", &keep).map_err(failed)?;
             let now = Ts::from_millis(SystemEnv::default().wall_millis());
             let pruned =
-                with(place, move |work, repository| backup::prune(work, repository, now, keep)).await?;
+                with(place, move |work, repository| backup::prune(work, &repository, now, keep)).await?;
             print(&format!(
                 "removed: backups {}, files {}, {}\n",
                 pruned.backups,
                 pruned.files,
                 size(pruned.bytes)
             ));
-            Ok(())
+            all_of(&pruned.faults)
         }
     }
 }
 
 async fn with<T: Send + 'static>(
     place: BackupPlace,
-    then: impl FnOnce(&Work, &Repository) -> backup::Result<T> + Send + 'static,
+    then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
 ) -> Result<T, StartError> {
     let place = here(place.location, place.passphrase_file)?;
-    Work::run(move |work| then(work, &open(work, &place)?)).await.map_err(failed)
+    Work::run(move |work| then(work, open(work, &place)?)).await.map_err(failed)
 }
 
 pub(super) fn open(work: &Work, place: &Place) -> backup::Result<Repository> {
@@ -81,10 +84,20 @@ fn kind(backup: &Manifest) -> &'static str {
 fn as_text(contents: &Contents) -> String {
     let row = |backup: &Manifest| {
         let scope = backup.database.as_ref().map_or("cluster".to_owned(), |name| format!("database {name}"));
-        [backup.id.to_string(), time(backup.ts), kind(backup).to_owned(), scope, size(backup.bytes())]
+        let cluster = backup.cluster.map_or("unknown".to_owned(), |id| id.to_string());
+        [
+            backup.id.to_string(),
+            time(backup.ts),
+            kind(backup).to_owned(),
+            scope,
+            size(backup.bytes()),
+            cluster,
+        ]
     };
-    let mut text = columns(["backup", "taken", "kind", "of", "size"], contents.backups.iter().map(row));
+    let mut text =
+        columns(["backup", "taken", "kind", "of", "size", "cluster"], contents.backups.iter().map(row));
     text += &format!("\narchive     {}\n", size(contents.archive_bytes()));
+    text.extend(contents.owner().map(|id| format!("owner       cluster {id}\n")));
     for (from, to) in contents.restorable().into_iter().filter(|(from, to)| from != to) {
         text += &format!("any second  from {} to {}\n", time(from), time(to));
     }
@@ -96,11 +109,13 @@ fn as_json(contents: &Contents) -> Result<String, StartError> {
         serde_json::json!({
             "backup": backup.id, "taken_at": time(backup.ts), "kind": kind(backup), "parent": backup.parent,
             "database": backup.database, "entries": backup.entries(), "bytes": backup.bytes(), "version": backup.version,
+            "cluster": backup.cluster.map(|id| id.to_string()),
         })
     };
     let span = |(from, to)| serde_json::json!({ "from": time(from), "to": time(to) });
     json(&serde_json::json!({
         "backups": contents.backups.iter().map(row).collect::<Vec<_>>(),
+        "owner": contents.owner().map(|id| id.to_string()),
         "archive_bytes": contents.archive_bytes(),
         "restorable": contents.restorable().into_iter().map(span).collect::<Vec<_>>(),
     }))

@@ -10,7 +10,7 @@ use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
 use crate::store::{RESTORING, Store};
-use backup::{BackupId, Contents, Image, Moment, Plan, Work, time};
+use backup::{BackupId, Image, Moment, Plan, Work, time};
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
@@ -49,11 +49,18 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
     let place = here(options.from, options.passphrase_file)?;
     check_empty(&dir).map_err(failed)?;
     Work::run(move |work| {
-        let repository = Arc::new(open(work, &place)?);
-        let plan = Contents::read(work, &repository)?.plan(&moment)?;
-        print(&told(&plan));
+        let mut restore = backup::Restore::new(work, open(work, &place)?, moment)?;
         let _lock = begin(&dir)?;
-        let entries = load(work, &Image::open(work, repository, plan, &given_up(), &dir)?, &dir)?;
+        let entries = loop {
+            clear(&dir)?;
+            let image = restore.open(work, &given_up(), &dir)?;
+            print(&format!("Restoring {}\n", told(restore.plan())));
+            match load(work, &restore, &image, &dir) {
+                Ok(entries) => break entries,
+                Err(error) => restore.fall_back(error)?,
+            }
+        };
+        restore.warnings().iter().for_each(|warning| print(&format!("Warning: {warning}\n")));
         Store::restored(&dir)?;
         print(&format!(
             "Done: {entries} rows and index entries. Next: phantomdb start --data-dir {}\n",
@@ -79,12 +86,13 @@ fn moment(text: &str) -> Result<Ts, StartError> {
     Ok(Ts::from_millis(millis.ok_or_else(bad)?.min(Ts::MAX.millis())))
 }
 
-fn told(plan: &Plan) -> String {
+/// The moment, the backups and their cluster.
+pub(super) fn told(plan: &Plan) -> String {
     let backups: Vec<_> =
         plan.backups.iter().map(|backup| format!("{} ({})", backup.id, size(backup.bytes()))).collect();
-    let archive =
-        if plan.backups.last().is_some_and(|last| last.ts < plan.ts) { ", and the archive" } else { "" };
-    format!("Restoring the state of {} from {}{archive}\n", time(plan.ts), backups.join(", "))
+    let cluster = plan.cluster().map(|id| format!(" of cluster {id}")).unwrap_or_default();
+    let archive = if plan.has_archive() { ", and the archive" } else { "" };
+    format!("the state of {} from {}{cluster}{archive}", time(plan.ts), backups.join(", "))
 }
 
 fn check_empty(dir: &Path) -> backup::Result<()> {
@@ -95,14 +103,22 @@ fn check_empty(dir: &Path) -> backup::Result<()> {
     Err(backup::Error::Wrong(format!("{} is not empty: a restore makes a new data directory", dir.display())))
 }
 
-/// Takes the directory, and removes what an earlier restore has left.
+fn io(op: &'static str, path: &Path, source: std::io::Error) -> storage::Error {
+    storage::Error::Io { op, path: path.to_owned(), source }
+}
+
+/// Takes the directory.
 fn begin(dir: &Path) -> backup::Result<DirLock> {
-    let io = |op, path: &Path, source| storage::Error::Io { op, path: path.to_owned(), source };
     make_private(dir).map_err(|source| io("make", dir, source))?;
     let lock = RealVfs.lock(&dir.join("LOCK"))?;
     check_empty(dir)?;
     RealVfs.create(&dir.join(RESTORING))?;
     RealVfs.sync_dir(dir)?;
+    Ok(lock)
+}
+
+/// Removes what an earlier attempt has left.
+fn clear(dir: &Path) -> storage::Result<()> {
     for path in FOLDERS.map(|name| dir.join(name)).into_iter().filter(|path| path.exists()) {
         std::fs::remove_dir_all(&path).map_err(|source| io("remove", &path, source))?;
     }
@@ -110,19 +126,21 @@ fn begin(dir: &Path) -> backup::Result<DirLock> {
         .map(|name| dir.join(name))
         .iter()
         .filter(|path| path.exists())
-        .try_for_each(|path| RealVfs.remove(path))?;
-    Ok(lock)
+        .try_for_each(|path| RealVfs.remove(path))
 }
 
 /// Through a node of its own, which nobody can reach. Durable on return.
-fn load(work: &Work, image: &Image, dir: &Path) -> backup::Result<u64> {
+fn load(work: &Work, restore: &backup::Restore, image: &Image, dir: &Path) -> backup::Result<u64> {
     let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
     let (engine, log) =
         open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
     let env = Arc::new(After(SystemEnv::default(), image.ts()));
     let node = cluster::Node::start(NodeOptions::default(), engine, log, env).map_err(of_node)?;
     let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;
-    let loaded = image.load(work, &TxnDb::new(leader, Limits::default())?);
+    let loaded = {
+        let db = TxnDb::new(leader, Limits::default())?;
+        image.load(work, &db).and_then(|entries| restore.record_origin(&db).map(|()| entries))
+    };
     let closed = node.shutdown().map_err(of_node);
     loaded.and_then(|entries| Ok(closed.map(|()| entries)?))
 }

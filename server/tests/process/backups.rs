@@ -1,5 +1,9 @@
 //! `phantomdb backup` and `phantomdb restore`, as an operator types them.
 
+mod overloads;
+mod owner;
+mod random;
+
 use super::harness::{Server, code, comes, run, value};
 use std::fs;
 use std::path::Path;
@@ -21,9 +25,13 @@ impl Desk {
         run(&[&["restore", "--from", &self.path("backups"), "--data-dir", &self.path(into)], more].concat())
     }
 
+    fn start(&self, name: &str) -> Server {
+        Server::start(Path::new(&self.path(name)), &["--insecure"])
+    }
+
     async fn restored(&self, into: &str, more: &[&str], query: &str) -> String {
         self.restore(into, more).unwrap();
-        let server = Server::start(Path::new(&self.path(into)), &["--insecure"]);
+        let server = self.start(into);
         value(&server.client().await, query).await
     }
 }

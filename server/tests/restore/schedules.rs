@@ -14,6 +14,11 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
     ] {
         db.refuses(&format!("create backup schedule s to {shelf} with ({options})"), error).await;
     }
+    let other = Shelf::new();
+    let warnings =
+        db.run(&format!("create backup schedule s to {other} with (every = '1 hour', keep = 7)")).await;
+    assert_eq!(warnings, ["\"keep\" has no unit, and means 7 seconds"]);
+    db.run("drop backup schedule s").await;
     db.run(&format!("create backup schedule nightly to {shelf}")).await;
     db.refuses(&format!("create backup schedule nightly to {}", Shelf::new()), "42710").await;
     let terms = "select name, every, full_every, keep, archive, encrypted, paused from pg_backup_schedules";

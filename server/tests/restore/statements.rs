@@ -1,6 +1,7 @@
 //! BACKUP, and what all the statements refuse.
 
 use super::{Shelf, Site};
+use crate::support::{options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_answers_one_row_by_both_protocols() {
@@ -76,5 +77,46 @@ async fn bad_statements_are_refused() {
     ] {
         db.refuses(&statement.replace('$', &shelf.to_string()), "42501 must be superuser").await;
     }
+    site.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let back_up =
+        async || db.rows(&format!("backup cluster to {shelf}")).await.split('|').next().unwrap().to_owned();
+    db.run("create extension pgcrypto; create table t as select gen_random_bytes(1000)").await;
+    let older = back_up().await;
+    // The second part of the backup is one that only the rows need.
+    db.run("insert into t select gen_random_bytes(1000) from generate_series(1, 9000)").await;
+    let newest = back_up().await;
+    std::fs::write(shelf.0.path().join(format!("backups/{newest}/rows-000001")), "damaged").unwrap();
+    for what in ["table t as back", "database postgres as back"] {
+        db.refuses(&format!("restore {what} from {shelf} with (backup = '{newest}')"), "XX001").await;
+        let warnings = db.run(&format!("restore {what} from {shelf}")).await;
+        assert!(warnings[0].starts_with(&format!("backup {newest} is skipped")), "{warnings:?}");
+        assert!(warnings[1].starts_with("commits after") && db.notices.lock()[2].contains(&older));
+    }
+    assert_eq!(db.rows("select count(*) from back").await, "1");
+
+    let data = tempfile::tempdir().unwrap();
+    let (from, data_dir) = (shelf.0.path().display().to_string(), data.path().to_owned());
+    let restore = server::cli::Restore { from, to: None, backup: None, passphrase_file: None, data_dir };
+    server::backups::restore::run(restore).await.unwrap();
+    let restored = Site { server: start(options(data.path())).await, _dir: data };
+    assert_eq!(restored.session("postgres").await.rows("select count(*) from t").await, "1");
+    restored.stop().await;
+    site.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overloaded_functions_and_a_bulk_load_fit_in_one_transaction() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let rows = "select n, lpad('', 1000) from generate_series(1, 6000) n";
+    db.run(&format!("create extension pgcrypto; create table t as {rows}")).await;
+    db.run(&format!("backup database postgres to {shelf}")).await;
+    db.run(&format!("restore database postgres as back from {shelf}")).await;
+    db.run("create database copy template back").await;
+    assert_eq!(site.session("copy").await.rows("select count(gen_salt('bf', 4)) from t").await, "6000");
     site.stop().await;
 }

@@ -2,6 +2,7 @@
 //!
 //! Dropping a future gives its work up. Rights are the caller's business.
 
+use crate::error::Notice;
 use crate::{Oid, Result};
 use futures::future::BoxFuture;
 use std::fmt::Debug;
@@ -15,9 +16,9 @@ pub trait Backups: Send + Sync {
     /// Ends when the backup is complete at its place.
     fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>>;
     /// Finds what holds the state at `moment`.
-    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn Image>>>;
+    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn BackupImage>>>;
     /// Tries the place, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the place has one.
-    fn add_schedule(&self, schedule: Schedule) -> BoxFuture<'_, Result<()>>;
+    fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
     /// `false`: there is none with this id.
     fn steer_schedule(&self, id: Oid, how: Steer) -> BoxFuture<'_, Result<bool>>;
     fn schedules(&self) -> Vec<ScheduleRow>;
@@ -42,6 +43,8 @@ pub struct Place {
 
 pub struct BackupOrder {
     pub place: Place,
+    /// Without it, 55006 if the place belongs to another cluster.
+    pub take_over: bool,
     /// Only what has changed since the last backup of the same scope that went to this place.
     pub incremental: bool,
     /// Pinned. The backup holds what it shows.
@@ -87,6 +90,15 @@ pub trait Image: Send + Sync {
     fn ts(&self) -> Ts;
     /// Keys ascending. Fetches only the files that hold some of the span.
     fn scan(&self, span: Span) -> Box<dyn ImageScan>;
+}
+
+/// An image that is made of backups.
+pub trait BackupImage: Image {
+    /// Looks for damage in the files of these spans. `false`: there was some, and this is now the image of an older backup,
+    /// perhaps of an earlier moment.
+    fn check(&mut self, spans: Vec<Span>) -> BoxFuture<'_, Result<bool>>;
+    /// For the client: its backups and its moment, and the backups that were skipped.
+    fn notices(&self) -> Vec<Notice>;
 }
 
 pub trait ImageScan: Send {

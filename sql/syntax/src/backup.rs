@@ -10,6 +10,8 @@ use sqlparser::tokenizer::Token;
 pub struct Location {
     pub text: String,
     pub passphrase_file: Option<String>,
+    /// Write there even if it belongs to another cluster.
+    pub take_over: bool,
 }
 
 /// What happens outside of the session's transaction.
@@ -93,13 +95,13 @@ fn take(c: &mut Cursor<'_>) -> Result<BackupStatement> {
         true => None,
         false => Some(c.expect(&["database"]).and_then(|()| c.name())?),
     };
-    let (to, options) = location(c, "to", &["incremental"])?;
+    let (to, options) = location(c, "to", &["incremental", "take_over"])?;
     Ok(BackupStatement::Take { database, to, incremental: options.flag("incremental")?.unwrap_or(false) })
 }
 
 fn schedule(c: &mut Cursor<'_>) -> Result<CreateSchedule> {
     let name = c.name()?;
-    let (to, options) = location(c, "to", &["every", "full_every", "keep", "archive"])?;
+    let (to, options) = location(c, "to", &["every", "full_every", "keep", "archive", "take_over"])?;
     Ok(CreateSchedule {
         name,
         to,
@@ -146,7 +148,8 @@ fn location(c: &mut Cursor<'_>, word: &str, known: &[&str]) -> Result<(Location,
         c.list(|c| options.read(c, known))?;
         c.expect_token(&Token::RParen)?;
     }
-    Ok((Location { text, passphrase_file: options.text("passphrase_file")? }, options))
+    let take_over = options.flag("take_over")?.unwrap_or(false);
+    Ok((Location { text, passphrase_file: options.text("passphrase_file")?, take_over }, options))
 }
 
 /// Names, each with its value if it has one.

@@ -3,17 +3,19 @@
 //! No record has a feature that this build does not know: the files of a backup name theirs, and are refused for them.
 
 use super::notice;
-use crate::catalog::store::{counters_span, decode, descriptors_span, sequence_key, sequences_span};
+use crate::catalog::store::{
+    catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
+};
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::ddl::duplicate::lasting;
 use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
-use crate::parse::backup::Restore;
+use crate::parse::backup::{Restore, Restored};
 use crate::shared::SequenceState;
 use crate::shared::backup_words::ts_of;
-use crate::shared::backups::{Backups, DatabaseScope, Image, Moment};
+use crate::shared::backups::{BackupImage, Backups, DatabaseScope, Image, Moment};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, HashSet};
@@ -39,7 +41,7 @@ impl Source {
         backups: &dyn Backups,
         restore: &Restore,
         database: &str,
-        cx: &ExecContext<'_>,
+        cx: &mut ExecContext<'_>,
     ) -> Result<Source> {
         let time = |text: &str| match cx.call().io().input(TypeRef::of(Oid::TIMESTAMPTZ), text)? {
             Datum::Timestamp(micros) => Ok(ts_of(micros)),
@@ -47,11 +49,10 @@ impl Source {
         };
         let at = restore.at.as_deref().map(time).transpose()?;
         let moment = Moment { at, backup: restore.backup.clone(), database: database.to_owned() };
-        let image = backups.open((&restore.from).into(), moment).await?;
-        let mut catalog = definitions(&*image, database).await?.ok_or_else(|| {
-            let message = format!("database \"{database}\" does not exist in the backup");
-            SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
-        })?;
+        let mut image = backups.open((&restore.from).into(), moment).await?;
+        let catalog = checked_definitions(&mut *image, &restore.what, database, cx).await;
+        cx.notices.extend(image.notices());
+        let mut catalog = catalog?;
         let unfinished = take_unfinished(&mut catalog);
         for (key, value) in
             read(&*image, counters_span(), |key, value| Ok((key.to_vec(), value.to_vec()))).await?
@@ -88,18 +89,55 @@ impl Source {
     }
 }
 
+/// The catalog of a database. Afterwards `image` is one that needs no fallback while `what` is read.
+async fn checked_definitions(
+    image: &mut dyn BackupImage,
+    what: &Restored,
+    database: &str,
+    cx: &ExecContext<'_>,
+) -> Result<CatalogSnapshot> {
+    loop {
+        if !image.check(vec![catalog_span(), counters_span(), sequences_span()]).await? {
+            continue;
+        }
+        let catalog = definitions(image, database).await?.ok_or_else(|| {
+            let message = format!("database \"{database}\" does not exist in the backup");
+            SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
+        })?;
+        let spans = match what {
+            Restored::Database { .. } => database_spans(&catalog),
+            Restored::Table { name, .. } => {
+                let table = super::table::find(&catalog, name, cx)?;
+                // In a backup of version 0.1 the table above a partition holds its rows.
+                catalog
+                    .family(table.oid)
+                    .into_iter()
+                    .chain(catalog.partitioned_above(table))
+                    .map(storage_of)
+                    .collect()
+            }
+        };
+        if image.check(spans).await? {
+            return Ok(catalog);
+        }
+    }
+}
+
 /// All that RESTORE reads of a database, as `view` shows it.
 pub(crate) async fn database_scope(view: &ReadView, name: &str) -> Result<DatabaseScope> {
     let catalog = definitions(view, name).await?.ok_or_else(|| no_database(name))?;
-    let oid = catalog.database;
-    let mut spans = vec![descriptors_span(Oid::NONE), descriptors_span(oid), counters_span()];
-    spans.extend(large_objects(oid));
-    spans.extend(lasting(&catalog).into_iter().filter_map(|object| match object {
+    Ok(DatabaseScope { oid: catalog.database, name: name.to_owned(), spans: database_spans(&catalog) })
+}
+
+fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
+    let mut spans = vec![descriptors_span(Oid::NONE), descriptors_span(catalog.database), counters_span()];
+    spans.extend(large_objects(catalog.database));
+    spans.extend(lasting(catalog).into_iter().filter_map(|object| match object {
         Descriptor::Table(table) => Some(storage_of(table)),
         Descriptor::Sequence(sequence) => Some(prefix_span(&sequence_key(sequence))),
         _ => None,
     }));
-    Ok(DatabaseScope { oid, name: name.to_owned(), spans })
+    spans
 }
 
 /// The catalog of a database; `None`: the image has none of that name, or no more than its name.

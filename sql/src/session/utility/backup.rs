@@ -65,6 +65,7 @@ impl Session {
             }
             BackupStatement::CreateSchedule(create) => {
                 session.or_interrupt(pin!(add_schedule(node, &*backups, create, info))).await??;
+                self.notices.extend(unit_warnings(create));
             }
             BackupStatement::DropSchedule { name, if_exists } => {
                 if !session.or_interrupt(pin!(drop_schedule(&*backups, name))).await?? {
@@ -95,7 +96,8 @@ async fn take(
         Some(name) => Some(database_scope(&view, name).await?),
         None => None,
     };
-    let taken = backups.take(BackupOrder { place: to.into(), incremental, view, database, pid }).await?;
+    let order = BackupOrder { place: to.into(), take_over: to.take_over, incremental, view, database, pid };
+    let taken = backups.take(order).await?;
     let number = |count: u64| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
     Ok(vec![
         Datum::text(&taken.id),
@@ -127,7 +129,22 @@ async fn add_schedule(
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
     let (id, name, place) = (node.next_oid().await?, create.name.clone(), (&create.to).into());
-    backups.add_schedule(Schedule { id, name, place, every, full_every, keep, archive: create.archive }).await
+    let schedule = Schedule { id, name, place, every, full_every, keep, archive: create.archive };
+    backups.add_schedule(schedule, create.to.take_over).await
+}
+
+/// An `interval` without a unit is in seconds, which `keep = 7` hardly means.
+fn unit_warnings(create: &CreateSchedule) -> impl Iterator<Item = Notice> {
+    let options = [("every", &create.every), ("full_every", &create.full_every), ("keep", &create.keep)];
+    options.into_iter().filter_map(|(option, value)| {
+        let number: f64 = value.as_deref()?.trim().parse().ok()?;
+        let error =
+            SqlError::new(SqlState::WARNING, format!("\"{option}\" has no unit, and means {number} seconds"))
+                .with_hint(format!(
+                    "For days, drop the schedule and create it with {option} = '{number} days'."
+                ));
+        Some(Notice { severity: "WARNING", error })
+    })
 }
 
 /// `false`: there is none of that name.

@@ -1,0 +1,166 @@
+//! One cluster writes to a repository. The file `OWNER`, JSON of `Owner`, names it.
+//!
+//! A writer reads the file before each backup, manifest, segment, compaction and prune. Another cluster becomes the owner
+//! when the operator says so (`Claim::TakeOver`), or when it was restored from here and the owner's archive has stopped.
+
+use std::fmt;
+use std::time::Duration;
+
+use object_store::PutMode;
+use serde::{Deserialize, Serialize};
+use storage::Ts;
+
+use crate::contents::Written;
+use crate::manifest::{Hex, number};
+use crate::state::State;
+use crate::{Contents, Error, Repository, Result, Work};
+
+pub(crate) const OWNER: &str = "OWNER";
+/// An archive without a segment for this long has stopped: an idle one writes every ten seconds.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(30);
+const HEARTBEAT_POLL: Duration = Duration::from_secs(2);
+
+/// Identifies a cluster as a writer of backups. It is random and in no backup's rows, so a restored cluster has a new one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterId(pub(crate) u64);
+
+/// What a statement does about a location that belongs to another cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Claim {
+    IfFree,
+    TakeOver,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Owner {
+    /// Tells the file from that of another repository.
+    repository: Hex,
+    pub(crate) cluster: ClusterId,
+    /// Their backups belong here too.
+    previous: Vec<ClusterId>,
+}
+
+/// A repository as it was when a cluster was restored from it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    repository: Hex,
+    owner: Option<ClusterId>,
+    #[serde(with = "number")]
+    last_write: Ts,
+}
+
+/// A cluster that wants to write, and what it remembers.
+pub(crate) struct Writer {
+    pub(crate) cluster: ClusterId,
+    pub(crate) origin: Option<Origin>,
+    pub(crate) state: State,
+    pub(crate) now: Ts,
+}
+
+impl fmt::Display for ClusterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+impl Owner {
+    /// `None`: the repository is new, or of version 0.1.
+    pub(crate) fn read(work: &Work, repository: &Repository) -> Result<Option<Owner>> {
+        let body = match repository.get(work, OWNER) {
+            Err(Error::Missing { .. }) => return Ok(None),
+            body => body?,
+        };
+        match serde_json::from_slice::<Owner>(&body) {
+            Ok(owner) if owner.repository == repository.id => Ok(Some(owner)),
+            Ok(_) => Err(repository.damaged(OWNER, "it belongs to another location")),
+            Err(error) => Err(repository.damaged(OWNER, error)),
+        }
+    }
+
+    /// All that have owned the repository.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = ClusterId> {
+        self.previous.iter().copied().chain([self.cluster])
+    }
+}
+
+impl Origin {
+    /// `None`: the newest backup has no archive, so nothing here shows whether its cluster still runs.
+    pub(crate) fn of(repository: &Repository, contents: &Contents) -> Option<Origin> {
+        contents.backups.iter().rfind(|backup| backup.database.is_none())?.stint?;
+        let backups = contents.backups.iter().map(|backup| backup.ts);
+        let last_write = contents.stints.values().map(Written::end).chain(backups).max()?;
+        Some(Origin { repository: repository.id.clone(), owner: contents.owner(), last_write })
+    }
+}
+
+impl Writer {
+    /// Makes this cluster the owner, or fails with `Error::NotOwner`. For the owner it costs one read.
+    pub(crate) fn claim(&self, work: &Work, repository: &Repository, claim: Claim) -> Result<()> {
+        let owner = match Owner::read(work, repository) {
+            Ok(Some(owner)) if owner.cluster == self.cluster => return Ok(()),
+            Err(Error::Damaged { .. }) if claim == Claim::TakeOver => None,
+            owner => owner?,
+        };
+        let (mut previous, is_free): (Vec<_>, _) = match owner {
+            Some(owner) => (owner.clusters().collect(), false),
+            None => {
+                let contents = Contents::read_manifests(work, repository)?;
+                (contents.clusters().collect(), self.may_adopt(repository, &contents))
+            }
+        };
+        let mode = match claim {
+            Claim::TakeOver => PutMode::Overwrite,
+            Claim::IfFree if is_free => PutMode::Create,
+            Claim::IfFree if self.is_successor(work, repository)? => PutMode::Overwrite,
+            Claim::IfFree => return Err(not_owner(repository, previous.pop())),
+        };
+        previous.dedup();
+        let owner = Owner { repository: repository.id.clone(), cluster: self.cluster, previous };
+        repository.put_json(work, OWNER, &owner, mode)?;
+        require_owner(work, repository, self.cluster)?;
+        tracing::info!(location = repository.store.name(), cluster = %self.cluster, "this cluster owns a backup location");
+        Ok(())
+    }
+
+    /// Whether a repository without an owner is empty, or has this cluster's backups.
+    fn may_adopt(&self, repository: &Repository, contents: &Contents) -> bool {
+        if let Some(last) = contents.clusters().last() {
+            return last == self.cluster;
+        }
+        contents.backups.is_empty()
+            || contents.backups.iter().any(|backup| self.state.has_taken(&backup.id))
+            || self.state.schedules.iter().any(|own| own.repository.as_ref() == Some(&repository.id))
+    }
+
+    /// Whether this cluster was restored from here, and the owner has written nothing since. Waits for its heartbeat.
+    fn is_successor(&self, work: &Work, repository: &Repository) -> Result<bool> {
+        let Some(origin) = self.origin.as_ref().filter(|origin| origin.repository == repository.id) else {
+            return Ok(false);
+        };
+        let mut silence = Duration::from_millis(self.now.millis().saturating_sub(origin.last_write.millis()));
+        while Origin::of(repository, &Contents::read(work, repository)?) == self.origin {
+            if silence >= HEARTBEAT_TIMEOUT {
+                return Ok(true);
+            }
+            work.wait(async {
+                tokio::time::sleep(HEARTBEAT_POLL).await;
+                Ok(())
+            })?;
+            silence += HEARTBEAT_POLL;
+        }
+        Ok(false)
+    }
+}
+
+pub(crate) fn require_owner(work: &Work, repository: &Repository, cluster: ClusterId) -> Result<()> {
+    match Owner::read(work, repository)? {
+        Some(owner) if owner.cluster == cluster => Ok(()),
+        Some(owner) => Err(not_owner(repository, Some(owner.cluster))),
+        None => Err(Error::Missing { file: repository.store.show(OWNER) }),
+    }
+}
+
+fn not_owner(repository: &Repository, owner: Option<ClusterId>) -> Error {
+    let id = owner.map(|id| format!(" ({id})")).unwrap_or_default();
+    Error::NotOwner { location: repository.store.name().to_owned(), owner: format!("another cluster{id}") }
+}

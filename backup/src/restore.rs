@@ -1,0 +1,84 @@
+//! One restore: the plan for its moment, and the next best one whenever a backup turns out to be damaged.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use txn::TxnDb;
+
+use crate::owner::Origin;
+use crate::{Contents, Error, GivenUp, Image, Moment, Plan, Repository, Result, Work, state, time};
+
+/// See the module.
+pub struct Restore {
+    repository: Arc<Repository>,
+    contents: Contents,
+    moment: Moment,
+    plan: Plan,
+}
+
+impl Restore {
+    pub fn new(work: &Work, repository: Repository, moment: Moment) -> Result<Restore> {
+        let contents = Contents::read(work, &repository)?;
+        Ok(Restore { plan: contents.plan(&moment)?, repository: Arc::new(repository), contents, moment })
+    }
+
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// The image of the plan, or of the first fallback that opens. Damage may still show when its rows are read.
+    pub fn open(&mut self, work: &Work, given_up: &GivenUp, scratch: &Path) -> Result<Image> {
+        loop {
+            match Image::open(work, self.repository.clone(), &self.plan, given_up, scratch) {
+                Ok(image) => return Ok(image),
+                Err(error) => self.fall_back(error)?,
+            }
+        }
+    }
+
+    /// Plans again without the backup that an image's error is about. Fails if the error is of another kind, or no other
+    /// backup serves.
+    pub fn fall_back(&mut self, error: Error) -> Result<()> {
+        self.contents.mark_damaged(&self.repository, error)?;
+        self.plan = self.contents.plan(&self.moment)?;
+        Ok(())
+    }
+
+    /// Whether `fall_back` could find another backup.
+    pub fn has_fallback(&self) -> bool {
+        self.contents.backups.len() > 1 && (self.moment.backup.is_none() || self.moment.at.is_some())
+    }
+
+    /// What the user must be told: the backups that the plan skips, and whether that loses commits.
+    pub fn warnings(&self) -> Vec<String> {
+        let (Restore { contents, moment, plan, .. }, mut warnings) = (self, vec![]);
+        if moment.backup.is_some() && moment.at.is_none() {
+            return warnings;
+        }
+        let base = plan.backups.last().map_or(plan.ts, |backup| backup.ts);
+        let newer = contents
+            .backups
+            .iter()
+            .filter(|backup| backup.ts >= base && moment.at.is_none_or(|at| backup.ts <= at));
+        let mut may_be_older = !contents.unreadable.is_empty();
+        warnings.extend(contents.unreadable.iter().map(|error| format!("a backup is skipped: {error}")));
+        for backup in newer.filter(|backup| backup.database.is_none() || backup.database == moment.database) {
+            if let Err(error) = contents.chain(backup) {
+                warnings.push(format!("backup {} is skipped: {error}", backup.id));
+                may_be_older |= backup.ts > plan.ts;
+            }
+        }
+        may_be_older |=
+            !warnings.is_empty() && contents.stints.values().any(|written| written.end() > plan.ts);
+        if may_be_older && moment.at.is_none() {
+            warnings.push(format!("commits after {} are not restored", time(plan.ts)));
+        }
+        warnings
+    }
+
+    /// Lets a new store remember where it was restored from, so that it can succeed its source there (`owner`).
+    pub fn record_origin(&self, db: &Arc<TxnDb>) -> Result<()> {
+        let origin = Origin::of(&self.repository, &self.contents);
+        origin.map_or(Ok(()), |origin| state::import_origin(db, &origin, self.plan.ts))
+    }
+}
