@@ -46,6 +46,22 @@ back_up
 phantomdb backup verify /var/backups/phantomdb >/dev/null
 echo "ok    backed up to its folder"
 
+# The steps of docs/backups.md.
+sql "DROP TABLE kept"
+systemctl stop phantomdb
+mv $data $data.old
+install -d -o phantomdb -g phantomdb -m 700 $data
+runuser -u phantomdb -- phantomdb restore --from /var/backups/phantomdb --data-dir $data >/dev/null
+cp -a $data.old/certs $data
+systemctl start phantomdb
+has_rows "after a restore"
+! back_up 2>/dev/null || fail "a restored service writes to the location of its source"
+sql "CREATE BACKUP SCHEDULE nightly TO '/var/backups/phantomdb' WITH (take_over)"
+back_up
+phantomdb backup verify /var/backups/phantomdb >/dev/null
+sql "DROP BACKUP SCHEDULE nightly"
+echo "ok    restored, and backed up to the same folder"
+
 systemctl reload phantomdb
 comes has_logged "reading the configuration again"
 ! has_logged "$password" || fail "the journal has the password"
