@@ -216,3 +216,17 @@ async fn a_saga_runs_as_who_started_it() {
     }
     assert_eq!(postgres.ask("select who from said").await, "app");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn template0_accepts_no_connection() {
+    let world = World::new("create role app login; create database fresh template template0").await;
+    for role in ["app", "postgres"] {
+        let refused = world.who(role, "template0", "").await.unwrap_err();
+        assert!(
+            refused.ends_with("55000 database \"template0\" is not currently accepting connections"),
+            "{refused}"
+        );
+        world.who(role, "template1", "").await.unwrap();
+        world.who(role, "fresh", "").await.unwrap();
+    }
+}

@@ -9,9 +9,7 @@ use crate::{Oid, Result, SqlError, txn_error};
 use std::sync::Arc;
 use txn::{TxnDb, TxnOptions};
 
-/// PostgreSQL 15's OIDs of the databases that initdb makes.
-const TEMPLATE1: Oid = Oid(1);
-const TEMPLATE0: Oid = Oid(4);
+/// PostgreSQL 15's OID of the database `postgres`.
 const POSTGRES: Oid = Oid(5);
 /// PostgreSQL 15's OID of `information_schema`.
 const INFORMATION_SCHEMA: Oid = Oid(13_207);
@@ -23,7 +21,11 @@ pub(super) async fn create(db: &Arc<TxnDb>) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();
     let mut objects: Vec<Descriptor> = roles()?.into_iter().map(Descriptor::Role).collect();
-    for (oid, name) in [(TEMPLATE1, "template1"), (TEMPLATE0, "template0"), (POSTGRES, "postgres")] {
+    for (oid, name) in [
+        (DatabaseDescriptor::TEMPLATE1, "template1"),
+        (DatabaseDescriptor::TEMPLATE0, "template0"),
+        (POSTGRES, "postgres"),
+    ] {
         // Nothing is made in the templates by accident: they are there to be connected to and copied.
         let acl = (oid != POSTGRES)
             .then(|| list(Oid::BOOTSTRAP_ROLE, ObjectKind::Database, Privileges::CONNECT, true));

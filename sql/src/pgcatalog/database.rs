@@ -11,8 +11,6 @@ use crate::{Oid, Result};
 /// `pg_default`.
 const DEFAULT_TABLESPACE: Oid = Oid(1663);
 const GLOBAL_TABLESPACE: Oid = Oid(1664);
-const TEMPLATE0: Oid = Oid(4);
-const TEMPLATE1: Oid = Oid(1);
 /// UTF8 in PostgreSQL's list of encodings.
 const UTF8: i32 = 6;
 
@@ -28,8 +26,8 @@ pub(super) fn databases(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 oid(d.owner),
                 Datum::Int4(UTF8),
                 letter('c'),
-                flag(matches!(d.oid, TEMPLATE0 | TEMPLATE1)),
-                flag(d.oid != TEMPLATE0),
+                flag(d.is_template()),
+                flag(d.allows_connections()),
                 Datum::Int4(-1),
                 oid(Oid::NONE),
                 oid(Oid::NONE),

@@ -159,6 +159,10 @@ pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
     let role = known.map_or(Oid::NONE, |role| role.oid);
     let descriptor = found.and_then(|oid| catalog.get(oid));
     let may_connect = descriptor.and_then(|d| Object::of(d)).map_or(Ok(()), |object| {
+        if catalog.database(database).is_some_and(|database| !database.allows_connections()) {
+            let message = format!("database \"{database}\" is not currently accepting connections");
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
         let refused = object.require(&catalog, role, Privileges::CONNECT, &format!("\"{database}\""));
         refused.map_err(|error| error.with_detail("User does not have CONNECT privilege."))
     });

@@ -27,6 +27,20 @@ pub struct DatabaseDescriptor {
 }
 
 impl DatabaseDescriptor {
+    /// PostgreSQL 15's OIDs of the two templates.
+    pub(crate) const TEMPLATE0: Oid = Oid(4);
+    pub(crate) const TEMPLATE1: Oid = Oid(1);
+
+    /// `datallowconn`. No role connects to `template0`, so that it stays empty.
+    pub(crate) fn allows_connections(&self) -> bool {
+        self.oid != Self::TEMPLATE0
+    }
+
+    /// `datistemplate`: every role that creates databases may copy it.
+    pub(crate) fn is_template(&self) -> bool {
+        matches!(self.oid, Self::TEMPLATE0 | Self::TEMPLATE1)
+    }
+
     /// The settings of a role here, to change them.
     pub fn settings_of(&mut self, role: Oid) -> &mut Vec<(String, String)> {
         let known = self.role_settings.iter().position(|own| own.role == role);
