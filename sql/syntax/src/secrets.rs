@@ -1,7 +1,7 @@
 //! Statements and messages as a log may show them.
 //!
 //! Where a secret stands in a text cannot be told: a DO block may build `ALTER ROLE … PASSWORD` from a variable, and a statement
-//! that does not parse may have it anywhere. So a text that speaks of passwords, roles or sagas loses all its strings and comments,
+//! that does not parse may have it anywhere. So a text that speaks of passwords, keys, roles or sagas loses all its strings and comments,
 //! and one that also does not parse loses all but its first words.
 
 use crate::lexer::{end_of, offset_of, tokens_with_names};
@@ -13,6 +13,23 @@ const HIDDEN: &str = "***";
 const LONGEST_PARSED: usize = 64 << 10;
 /// Words that are shown of a text that does not parse: `ALTER ROLE name`.
 const FIRST_WORDS: usize = 3;
+/// These announce a secret, also inside a name. `crypt` covers `encrypt`, `pgp_sym_decrypt` and `ENCRYPTED`.
+const SECRET_MARKERS: [&str; 10] = [
+    "passw",
+    "passphrase",
+    "secret",
+    "credential",
+    "access_key",
+    "account_key",
+    "api_key",
+    "crypt",
+    "hmac",
+    "http_post",
+];
+/// These contain a marker, but say only where a backup's key is found.
+const HARMLESS: [&str; 2] = ["passphrase_file", "credentials=machine"];
+/// The options of a backup location. Any other option of a URL may be a token or a signature.
+const PUBLIC_URL_OPTIONS: [&str; 3] = ["endpoint=", "region=", "credentials=machine"];
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
@@ -24,12 +41,24 @@ fn is_one_of(word: &str, all: &[&str]) -> bool {
 
 /// Also as a part of a name: `password_hash`, `saga_start`.
 fn names_secret(text: &str) -> bool {
-    let has = |part: &[u8]| text.as_bytes().windows(part.len()).any(|some| some.eq_ignore_ascii_case(part));
-    let has_login_in_url = has(b"://") && has(b"@");
-    has(b"password")
-        || has(b"http_post")
-        || has_login_in_url
-        || words(text).any(|word| word.eq_ignore_ascii_case("saga"))
+    let text = text.to_ascii_lowercase();
+    let is_harmless = |at: usize| HARMLESS.iter().any(|harmless| text[at..].starts_with(harmless));
+    SECRET_MARKERS.iter().any(|marker| text.match_indices(marker).any(|(at, _)| !is_harmless(at)))
+        || has_secret_in_url(&text)
+        || words(&text).any(|word| word == "saga")
+}
+
+/// A login, a fragment or an unknown option.
+fn has_secret_in_url(text: &str) -> bool {
+    let Some((_, rest)) = text.split_once("://") else { return false };
+    let is_public = |option: &str| PUBLIC_URL_OPTIONS.iter().any(|public| option.starts_with(public));
+    rest.contains(['@', '#']) || !rest.split(['?', '&']).skip(1).all(is_public)
+}
+
+/// Other databases take keys in their backup statements, under many names. Here such a statement does not parse.
+fn is_malformed_backup(text: &str) -> bool {
+    words(text).any(|word| is_one_of(word, &["backup", "backups", "restore"]))
+        && (text.len() > LONGEST_PARSED || parse(text).is_err())
 }
 
 /// The word PASSWORD may be misspelt there, or put together from pieces.
@@ -45,7 +74,7 @@ fn defines_role(text: &str) -> bool {
 
 /// Whether a text, and what an error says about it, may hold a secret.
 pub fn may_hold_secret(text: &str) -> bool {
-    names_secret(text) || defines_role(text)
+    names_secret(text) || defines_role(text) || is_malformed_backup(text)
 }
 
 /// A query string, which may have any fault.
@@ -130,6 +159,12 @@ mod tests {
             ("ALTER ROLE a PASSWORD x", "ALTER ROLE a ***"),
             ("ALTER ROLE a PASSWORD 'it's x'", "ALTER ROLE a ***"),
             ("CREATE USER a IDENTIFIED BY \"x\"", "CREATE USER a ***"),
+            ("BACKUP CLUSTER TO 'az://c/p?sig=x'", "BACKUP CLUSTER TO '***'"),
+            ("BACKUP CLUSTER TO '/b' WITH (key = 'x')", "BACKUP CLUSTER TO ***"),
+            (
+                "BACKUP CLUSTER TO 's3://b?region=r&credentials=machine' WITH (passphrase_file = '/p')",
+                "BACKUP CLUSTER TO 's3://b?region=r&credentials=machine' WITH (passphrase_file = '/p')",
+            ),
             ("password x", "***"),
             ("ALTER /* c */ ROLE a PASWORD 'x'", "ALTER ***"),
             ("SELECT dblink('postgres://u:x@h/d')", "SELECT dblink('***')"),
