@@ -58,6 +58,10 @@ impl Systems {
     }
 
     fn message(&self, url: &Url, request: &Request) -> Result<hyper::Request<Full<Bytes>>, CallError> {
+        if has_parent_segment(&request.path) {
+            let message = format!("the path \"{}\" must not contain a \"..\" segment", request.path);
+            return Err(CallError::Refused(message));
+        }
         let slash = if request.path.starts_with('/') { "" } else { "/" };
         let body = request.body.clone().unwrap_or_default();
         hyper::Request::post(format!("{}{slash}{}", url.path, request.path))
@@ -98,6 +102,29 @@ impl Systems {
             resting.push(connection);
         }
     }
+}
+
+/// Whether a server or proxy could read a segment of the path as `..`. Some decode escapes more than once, take a
+/// backslash for a slash, trim blanks, or cut a segment at `;`.
+fn has_parent_segment(path: &str) -> bool {
+    let decoded = fully_decoded(path.split_once('?').map_or(path, |(path, _)| path));
+    decoded.split(|byte| b"/\\;?#\0".contains(byte)).any(|segment| segment.trim_ascii() == b"..")
+}
+
+/// Decodes percent escapes, including those that decoding produces, in one pass.
+fn fully_decoded(path: &str) -> Vec<u8> {
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let mut decoded = Vec::with_capacity(path.len());
+    for byte in path.bytes() {
+        decoded.push(byte);
+        while let [.., b'%', high, low] = decoded[..]
+            && let Some((high, low)) = digit(high).zip(digit(low))
+        {
+            decoded.truncate(decoded.len() - 3);
+            decoded.push((high * 16 + low) as u8);
+        }
+    }
+    decoded
 }
 
 async fn read(body: Incoming) -> Result<String, CallError> {

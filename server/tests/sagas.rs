@@ -124,6 +124,25 @@ const TRIP: &str = "
         STEP tell DO $$ INSERT INTO said VALUES ($trip, $hotel.body::text) $$)";
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_call_stays_below_the_configured_url() {
+    let dir = tempfile::tempdir().unwrap();
+    let (far, url) = FarSide::start().await;
+    let (server, client) = start(dir.path(), format!("{url}/shop")).await;
+    ask(&client, "CREATE SAGA visit(path text) AS (STEP s DO CALL http_post('far', $path))").await.unwrap();
+    let leaving = ["..", "/a/../../b", "..?a", "..#a", "%2e%2E/b", ".%252e/b", "..%2fb", "..%5cb", "..;a/b"];
+    let staying = ["a..b", "/a/./b", "a?back=/../b", "a%2Fb"];
+    for (paths, state) in [(&leaving[..], "compensated"), (&staying[..], "completed")] {
+        assert!(far.heard.lock().unwrap().is_empty());
+        for path in paths {
+            let saga = one(&client, &format!("select saga_start('visit', row('{path}'))")).await;
+            ends(&client, &saga, state).await;
+        }
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_saga_happens_as_a_whole_or_is_taken_back() {
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
