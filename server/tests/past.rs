@@ -169,3 +169,43 @@ async fn the_moment_of_one_query_is_not_that_of_the_next() {
     drop(client);
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_grant_does_not_reach_what_was_removed_before_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    let setup = "create role staff; create role grantee; create role joiner;
+        create table t as select 1 as id, 99 as pay; create table gone as table t;
+        create table base as table t; create view masked as table base;
+        grant select on t, gone, masked to staff";
+    client.batch_execute(setup).await.unwrap();
+    client.batch_execute("analyze t").await.unwrap();
+    let then = one(&client, "select clock_timestamp() from pg_sleep(0.01)").await;
+    let publish = "select pg_sleep(0.01); alter table t drop pay; drop table gone;
+        create or replace view masked as select id, 0 as pay from base;
+        grant select on t, masked to grantee; grant staff to joiner";
+    client.batch_execute(publish).await.unwrap();
+    let read = async |role: &str, query: &str| {
+        client
+            .batch_execute(&format!("begin as of system time '{then}'; set local role {role}"))
+            .await
+            .unwrap();
+        let rows = ask(&client, query).await;
+        client.batch_execute("rollback").await.unwrap();
+        rows
+    };
+    for role in ["grantee", "joiner"] {
+        for query in
+            ["table t", "select t from t", "select id from t where pay > 0", "table gone", "table masked"]
+        {
+            assert!(read(role, query).await.unwrap_err().starts_with("42501"), "{role}: {query}");
+            assert_eq!(read("staff", query).await.unwrap().len(), 1);
+        }
+        assert!(read(role, "copy t to stdout").await.unwrap_err().starts_with("42501"));
+        assert_eq!(read(role, "select id from t").await.unwrap(), ["1"]);
+        assert_eq!(read(role, "select attname from pg_stats where tablename = 't'").await.unwrap(), ["id"]);
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}

@@ -93,6 +93,8 @@ pub struct CatalogSnapshot {
     successors: Arc<HashMap<Oid, Oid>>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub(crate) compiled: Arc<Memo<Oid>>,
+    /// Set where these are earlier definitions with the current privileges.
+    pub(crate) past: Option<Arc<rights::PastCatalog>>,
 }
 
 impl CatalogSnapshot {

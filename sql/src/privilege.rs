@@ -5,6 +5,7 @@
 //! - `acl`: privilege lists changed by GRANT and REVOKE. `default`: lists that new objects begin with.
 //! - `need`: what a bound statement needs. It is asked once, when the statement is planned; a plan is
 //!   good for one role and one catalog version, so running it asks nothing.
+//! - `past`: columns that only an older snapshot has.
 //! - `tell`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
@@ -14,6 +15,7 @@ pub(crate) mod item;
 pub mod member;
 pub(crate) mod need;
 pub mod object;
+pub(crate) mod past;
 pub(crate) mod tell;
 
 pub(crate) use builtin::{builtin_acl, extension_acl};

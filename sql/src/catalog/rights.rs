@@ -1,7 +1,30 @@
 //! Definitions of the past with the rights of now: what has been taken from a role, it does not get back by reading an old snapshot.
 
 use super::{CatalogSnapshot, Column, Descriptor};
+use crate::Oid;
 use std::sync::Arc;
+
+/// The two catalogs that a catalog of the past was mixed from.
+#[derive(Debug)]
+pub(crate) struct PastCatalog {
+    /// With the roles and privileges of that moment.
+    pub(crate) then: Arc<CatalogSnapshot>,
+    now: CatalogSnapshot,
+}
+
+impl PastCatalog {
+    /// Whether a column has been dropped since, alone or with its relation, or its view has another query now.
+    pub(crate) fn is_removed(&self, relation: Oid, column: i16) -> bool {
+        match self.now.get(relation).map(|now| &**now) {
+            Some(Descriptor::Table(now)) => now.columns.iter().any(|it| it.number == column && it.dropped),
+            Some(Descriptor::View(now)) => {
+                self.then.view(relation).is_some_and(|then| then.query.text != now.query.text)
+            }
+            Some(_) => false,
+            None => true,
+        }
+    }
+}
 
 impl CatalogSnapshot {
     /// These definitions with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
@@ -21,6 +44,9 @@ impl CatalogSnapshot {
             mixed.put(Descriptor::clone(role));
         }
         mixed.local_version = super::overlay::next_version();
+        // A transaction in the past can export its snapshot.
+        let then = self.past.as_ref().map_or(&self, |past| &past.then).clone();
+        mixed.past = Some(Arc::new(PastCatalog { then, now: now.clone() }));
         Arc::new(mixed)
     }
 }

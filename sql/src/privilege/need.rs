@@ -421,6 +421,10 @@ impl Need {
             Relation::Own(descriptor) => descriptor,
         };
         let Some(object) = Object::of(descriptor) else { return Ok(()) };
+        let is_read = |column| self.read.contains(&column) || self.read.contains(&WHOLE_ROW);
+        if super::past::hides_column(catalog, self.role, descriptor.oid(), is_read) {
+            return Err(denied_relation(descriptor).with_detail("The query reads a column that has been dropped or redefined, and the role could not read it at that time."));
+        }
         let missing = self.privileges.without(object.rights(catalog, self.role).held);
         if missing.is_empty() {
             return Ok(());
