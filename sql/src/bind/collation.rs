@@ -153,6 +153,11 @@ impl Binder<'_> {
     fn collation_named(&self, name: &ObjectName) -> Result<Oid> {
         let parts: Vec<&str> =
             name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();
+        if let [schema, _] = parts[..]
+            && !self.is_kept()
+        {
+            self.require_usage(schema)?;
+        }
         let noted = format!("COLLATE {name}");
         let found = self.stored_type(&noted).or_else(|| match parts[..] {
             [name] => self.catalog.collation_along(self.search_path, name),

@@ -3,9 +3,10 @@
 use super::Binder;
 use super::coerce::place;
 use super::names::Names;
+use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, Offset};
 use crate::types::scalar::is_reg;
-use crate::types::{Datum, TypeRef};
+use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Value;
 
@@ -72,7 +73,11 @@ impl Binder<'_> {
         }
         match to {
             // Names of objects and times relative to now are read when the statement runs.
-            ty if is_reg(ty) || ty == Oid::ACLITEM => self.read_later(value, self.ty(to), at),
+            _ if is_reg(to) => {
+                let oid = self.object_named(to, text).map_err(|e| place(e, at))?;
+                self.read_later(oid.map_or(value, |oid| Datum::text(oid.to_string())), ty, at)
+            }
+            Oid::ACLITEM => self.read_later(value, ty, at),
             Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ if is_relative(text) => {
                 self.read_later(value, ty, at)
             }
@@ -81,6 +86,20 @@ impl Binder<'_> {
                 Ok(Expr::constant(read, ty).with_at(at))
             }
         }
+    }
+
+    /// The role that writes a qualified name needs USAGE on its schema; the users of a stored definition do not. So a stored
+    /// name becomes an OID here. `None`: the name is resolved, or reported as missing, when the statement runs.
+    fn object_named(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
+        let names = Names { catalog: self.catalog, session: self.session };
+        if !self.is_kept() {
+            return names.require_schema_of(name).map(|()| None);
+        }
+        if self.as_written || names.qualifier(name).is_none() {
+            return Ok(None);
+        }
+        let unchecked = SessionInfo { role: Oid::NONE, ..self.session.clone() };
+        Ok(Names { session: &unchecked, ..names }.reg_input(ty, name).ok().flatten())
     }
 
     /// A literal as an interval with a modifier: the fields say what a bare number in the text counts.

@@ -10,9 +10,11 @@ use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table, virtual_table_b
 use crate::info::SessionInfo;
 use crate::oid::derived;
 use crate::privilege::item::{item_text, read_item};
+use crate::privilege::object::require_schema;
 use crate::quote::quote_identifier;
 use crate::registry::{OperatorRow, ProcRow, Registry};
 use crate::types::{self, EnumLabels, RowShape, TypeLookup, TypeRef};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::{Arc, OnceLock};
 
@@ -141,6 +143,29 @@ impl Names<'_> {
             }
             _ => None,
         })
+    }
+
+    /// 42501 if the text is the qualified name of an object, and the role has no USAGE on its schema.
+    pub(crate) fn require_schema_of(&self, text: &str) -> Result<()> {
+        let (catalog, session) = (self.catalog, self.session);
+        if session.superuser || session.role == Oid::NONE {
+            return Ok(());
+        }
+        match self.qualifier(text).filter(|schema| Some(*schema) != session.temporary_schema(catalog)) {
+            Some(schema) => require_schema(catalog, session.role, schema, Privileges::USAGE),
+            None => Ok(()),
+        }
+    }
+
+    /// The schema in `schema.name` or `schema.name(arguments)`.
+    pub(super) fn qualifier(&self, text: &str) -> Option<Oid> {
+        if !text.contains('.') {
+            return None;
+        }
+        let end = lookup::outside_quotes(text, |c, _| c == '(').first().copied().unwrap_or(text.len());
+        let parts = split(&text[..end]).or_else(|_| split(text)).ok()?;
+        let [.., schema, _] = &parts[..] else { return None };
+        self.catalog.schema(schema)
     }
 
     /// A relation's name, qualified unless the search path finds it.
@@ -302,6 +327,7 @@ impl TypeLookup for Names<'_> {
     }
 
     fn reg_input(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
+        self.require_schema_of(name)?;
         match ty {
             Oid::REGCLASS => self.find_relation(name)?.map(Some).ok_or_else(|| {
                 let parts = split(name).unwrap_or_else(|_| vec![name.to_owned()]);

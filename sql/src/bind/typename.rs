@@ -207,6 +207,9 @@ impl Binder<'_> {
             let message = format!("schema \"{schema}\" does not exist");
             return Err(place(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message)));
         };
+        if !self.is_kept() {
+            self.require_usage(schema).map_err(place)?;
+        }
         match self.catalog.type_named(oid, name) {
             Some(oid) => {
                 self.note_type(&dotted, oid);

@@ -135,7 +135,7 @@ impl<'a> Binder<'a> {
         all.all(|(value, arg)| value.is_some() || has_default(arg)).then_some(given)
     }
 
-    /// 42501 for a function's schema that the role may not use. What a policy or trigger calls was found when it was
+    /// 42501 for a schema that the role may not use. What a policy or trigger calls was found when it was
     /// made.
     pub(super) fn require_usage(&self, schema: &str) -> Result<()> {
         match self.catalog.schema(schema) {

@@ -108,7 +108,7 @@ fn check(provider: &CollationProvider, deterministic: bool) -> Result<()> {
 fn named(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Oid>> {
     let catalog = cx.txn.catalog().snapshot();
     Ok(match names::qualified(parts(name)?, cx)? {
-        (Some(schema), name) => catalog.collation_in(names::schema_named(&schema, cx)?, &name),
+        (Some(schema), name) => catalog.collation_in(names::usable_schema(&schema, cx)?, &name),
         (None, name) => catalog.collation_along(&cx.info.search_path, &name),
     })
 }

@@ -347,7 +347,7 @@ pub(super) fn find(
 ) -> Result<Option<FunctionDescriptor>> {
     let parts = parts(name)?;
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-    let all = names::functions(&parts, cx);
+    let all = names::functions(&parts, cx)?;
     let Some(args) = args else {
         if all.len() > 1 {
             let message = format!("function name \"{}\" is not unique", display(name));

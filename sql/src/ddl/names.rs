@@ -89,13 +89,7 @@ pub(super) fn find_parts(parts: Vec<String>, cx: &ExecContext<'_>) -> Result<Opt
     let (schema, last) = qualified(parts, cx)?;
     let catalog = cx.txn.catalog().snapshot();
     let mut schemas = match schema {
-        Some(schema) => {
-            let oid = schema_named(&schema, cx)?;
-            if schema != "pg_temp" {
-                require_schema(catalog, cx.info.role, oid, Privileges::USAGE)?;
-            }
-            vec![oid]
-        }
+        Some(schema) => vec![usable_schema(&schema, cx)?],
         None => path(cx),
     }
     .into_iter();
@@ -108,14 +102,14 @@ pub(super) fn path(cx: &ExecContext<'_>) -> Vec<Oid> {
 }
 
 /// The functions that a possibly qualified name may mean.
-pub(super) fn functions<'c>(parts: &[&str], cx: &'c ExecContext<'_>) -> Vec<&'c FunctionDescriptor> {
+pub(super) fn functions<'c>(parts: &[&str], cx: &'c ExecContext<'_>) -> Result<Vec<&'c FunctionDescriptor>> {
     let catalog = cx.txn.catalog().snapshot();
     let (schemas, name) = match parts {
         [name] => (path(cx), name),
-        [.., schema, name] => (schema_named(schema, cx).into_iter().collect(), name),
-        [] => return vec![],
+        [.., schema, name] if schema_named(schema, cx).is_ok() => (vec![usable_schema(schema, cx)?], name),
+        _ => return Ok(vec![]),
     };
-    schemas.into_iter().flat_map(|schema| catalog.functions_named(schema, name)).collect()
+    Ok(schemas.into_iter().flat_map(|schema| catalog.functions_named(schema, name)).collect())
 }
 
 /// A schema by name; `pg_temp` is the session's own.
@@ -123,6 +117,15 @@ pub(super) fn schema_named(name: &str, cx: &ExecContext<'_>) -> Result<Oid> {
     let catalog = cx.txn.catalog().snapshot();
     let own = if name == "pg_temp" { cx.info.temporary_schema(catalog) } else { None };
     own.or_else(|| catalog.schema(name)).ok_or_else(|| no_schema(name))
+}
+
+/// As `schema_named`, to look an object up in it: that takes USAGE.
+pub(super) fn usable_schema(name: &str, cx: &ExecContext<'_>) -> Result<Oid> {
+    let oid = schema_named(name, cx)?;
+    if name != "pg_temp" {
+        require_schema(cx.txn.catalog().snapshot(), cx.info.role, oid, Privileges::USAGE)?;
+    }
+    Ok(oid)
 }
 
 /// The schema that an object moves to: it takes CREATE there.

@@ -1,6 +1,6 @@
 //! CREATE and ALTER TYPE and DOMAIN; `composite` has the types of several fields.
 
-use super::names::{display, fold, missing, new_schema, parts, path, schema_named};
+use super::names::{display, fold, missing, new_schema, parts, path, usable_schema};
 use super::stored::{granted_text, kept_value};
 use super::{change, composite, drop, owner, rewrite, temporary};
 use crate::catalog::{
@@ -134,7 +134,7 @@ fn named(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Oid>> {
     let mut all = parts(name)?;
     let last = all.pop().unwrap_or_default();
     let schemas = match all.pop() {
-        Some(schema) => vec![schema_named(&schema, cx)?],
+        Some(schema) => vec![usable_schema(&schema, cx)?],
         None => path(cx),
     };
     let catalog = cx.txn.catalog().snapshot();

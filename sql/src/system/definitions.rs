@@ -189,6 +189,7 @@ fn view_named(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 /// A relation by name, or 42P01.
 pub(super) fn find_relation(names: &Names<'_>, name: &str) -> Result<Oid> {
+    names.require_schema_of(name)?;
     names.find_relation(name)?.ok_or_else(|| {
         SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
     })
