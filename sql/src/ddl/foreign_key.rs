@@ -76,7 +76,7 @@ pub(super) async fn add(
             format!("there is no unique constraint matching given keys for referenced table \"{name}\"");
         SqlError::new(SqlState::INVALID_FOREIGN_KEY, message)
     })?;
-    may_reference(cx, &parent, &referenced_columns)?;
+    require_on_columns(cx, &parent, &referenced_columns, Privileges::REFERENCES)?;
     let name = key.name.as_ref().map_or_else(|| generated_name(cx, &table, &columns), fold);
     refuse_taken(cx, &table, &name)?;
     refuse_other_types(cx, &name, (&table, &columns), (&parent, &referenced_columns))?;
@@ -183,14 +183,19 @@ fn set_columns(table: &TableDescriptor, names: &[&str], key: &[i16]) -> Result<V
     Ok(set)
 }
 
-/// REFERENCES on the table that is referred to, or on the columns.
-fn may_reference(cx: &ExecContext<'_>, parent: &TableDescriptor, columns: &[i16]) -> Result<()> {
+/// 42501 unless the role has a privilege on the table, or on each of the columns.
+fn require_on_columns(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    columns: &[i16],
+    wanted: Privileges,
+) -> Result<()> {
     let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
     let columns = columns.iter().copied().collect();
-    if may_use(catalog, role, parent.owner, &parent.columns, Privileges::REFERENCES, &columns) {
+    if may_use(catalog, role, table.owner, &table.columns, wanted, &columns) {
         return Ok(());
     }
-    Object::table(parent).require(catalog, role, Privileges::REFERENCES, &parent.name)
+    Object::table(table).require(catalog, role, wanted, &table.name)
 }
 
 /// 55000: what may be there twice cannot be referred to.

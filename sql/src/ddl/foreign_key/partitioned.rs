@@ -3,13 +3,14 @@
 //! Who changes referenced rows looks for their children in the partitions that he knows. So a partition comes only while
 //! the referenced table has no writer, and goes only while the referencing ones have none.
 
-use super::{generated_name, plan_of, validate};
+use super::{generated_name, plan_of, require_on_columns, validate};
 use crate::catalog::{Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::change;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::index::current;
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, refuse_leaving};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Copies that were made, each with its table. Their rows have not been looked at.
@@ -56,6 +57,11 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
     let keys: Vec<(Oid, ForeignKey)> = keys.map(|(table, key)| (table.oid, key.clone())).collect();
     for (table, key) in keys {
         let referencing = current(cx, table)?;
+        let leaving = current(cx, child)?;
+        let referenced = leaving.numbers_of(&current(cx, key.referenced_table)?, &key.referenced_columns);
+        // The check compares the keys of both tables, and its error shows one.
+        require_on_columns(cx, &referencing, &key.columns, Privileges::SELECT)?;
+        require_on_columns(cx, &leaving, &referenced, Privileges::SELECT)?;
         write_again(cx, &referencing).await?;
         let plan = plan_of(cx, table, key)?;
         refuse_leaving(&plan, child, cx).await?;

@@ -319,12 +319,16 @@ fn cannot_leave(
     let name = eval.call.catalog.name_of_key_at((&child.table, &reference.key), partition);
     let message =
         format!("removing partition \"{}\" violates foreign key constraint \"{name}\"", partition.name);
-    let detail = format!(
-        "Key {}={} is still referenced from table \"{}\".",
-        names(child, &reference.child_columns),
-        texts(child, &reference.child_columns, key, &eval),
-        child.table.name
-    );
+    let detail = if may_know_key(child, &reference.child_columns, &eval) {
+        format!(
+            "Key {}={} is still referenced from table \"{}\".",
+            names(child, &reference.child_columns),
+            texts(child, &reference.child_columns, key, &eval),
+            child.table.name
+        )
+    } else {
+        format!("Key is still referenced from table \"{}\".", child.table.name)
+    };
     fk_error(message, detail, child, name, &eval)
 }
 
