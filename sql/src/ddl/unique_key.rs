@@ -99,7 +99,7 @@ async fn forbid_nulls_below(
             .with_detail(detail)
             .with_hint("Do not specify the ONLY keyword."));
         }
-        change::exclude_users(cx, &member).await?;
+        super::family::take(cx, member.oid).await?;
         forbid_nulls(cx, &mut member, &numbers).await?;
     }
     Ok(())
