@@ -96,7 +96,7 @@ fn read(
             table.name
         )));
     }
-    let text = kept_text(cx, given.expr.to_string(), Some(table));
+    let text = kept_text(cx, given.expr.to_string(), Some(table))?;
     let used = columns_read(&check_place(cx, Place::Check, &text, Some(table))?);
     with_binder(cx, |bind_cx| bind_condition(bind_cx, &text, table, Kept::Check))?;
     let catalog = cx.txn.catalog().snapshot();

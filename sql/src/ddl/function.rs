@@ -332,7 +332,11 @@ fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContex
 
 pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionArg> {
     let (name, ty) = (arg.name.as_ref().map(fold).unwrap_or_default(), usable_type(cx, &arg.ty)?);
-    let default = arg.default.as_ref().map(|default| stored::kept_value(cx, default.to_string(), None, ty));
+    let default = arg
+        .default
+        .as_ref()
+        .map(|default| stored::kept_value(cx, default.to_string(), None, ty))
+        .transpose()?;
     if let Some(text) = &default {
         bind_text(cx, text, None, ty)?;
     }

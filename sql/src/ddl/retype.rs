@@ -90,7 +90,8 @@ pub(super) fn needs_dropped(
     let Some(column) = table.column_named(&fold(name)) else { return false };
     all.iter().any(|other| {
         let AlterAction::SetType { using: Some(using), .. } = other else { return false };
-        let text = stored::kept_text(cx, using.to_string(), Some(table));
+        // The action itself reports the error.
+        let Ok(text) = stored::kept_text(cx, using.to_string(), Some(table)) else { return false };
         stored::StoredText::new(&text).reads(cx.txn.catalog().snapshot(), table, column.number)
     })
 }
@@ -194,7 +195,7 @@ fn convert(
     refuse_users(cx, table, at)?;
     exclusion::refuse_type(cx, table, at as i16 + 1)?;
     let text = match using {
-        Some(using) => stored::kept_text(cx, using.to_owned(), Some(table)),
+        Some(using) => stored::kept_text(cx, using.to_owned(), Some(table))?,
         None => format!("\"{}\"", name.replace('"', "\"\"")),
     };
     let value = match bind_text(cx, &text, Some(table), to) {

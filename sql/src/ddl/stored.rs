@@ -168,8 +168,12 @@ fn identifier_end(text: &str, at: usize) -> usize {
 
 /// The text to keep of an expression over the columns of `table`: the user's functions are named by OID and types
 /// with their schemas, dates and times are fixed.
-pub(super) fn kept_text(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
-    with_fixed_meaning(cx, with_kept_calls(cx, text, table), TextKind::Value(table, None))
+pub(super) fn kept_text(
+    cx: &ExecContext<'_>,
+    text: String,
+    table: Option<&TableDescriptor>,
+) -> Result<String> {
+    Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, None)))
 }
 
 /// As `kept_text`, of an expression that is assigned to a type.
@@ -178,8 +182,8 @@ pub(super) fn kept_value(
     text: String,
     table: Option<&TableDescriptor>,
     ty: TypeRef,
-) -> String {
-    with_fixed_meaning(cx, with_kept_calls(cx, text, table), TextKind::Value(table, Some(ty)))
+) -> Result<String> {
+    Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, Some(ty))))
 }
 
 /// As `kept_text`, of the WHEN of a trigger.
@@ -189,13 +193,25 @@ pub(super) fn kept_condition(cx: &ExecContext<'_>, text: String, table: &TableDe
     with_fixed_meaning(cx, named_by_oid(text, found.functions), kind)
 }
 
-fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> String {
-    if !text.contains('(') {
-        return text;
+fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> Result<String> {
+    if !text.contains(['(', '.']) {
+        return Ok(text);
     }
-    // One that does not bind is refused by who goes on with it.
-    let called = with_binder(cx, |bind_cx| functions_called(bind_cx, &text, table)).unwrap_or_default();
-    named_by_oid(text, called)
+    let called = checked_calls(cx, &text, table)?;
+    Ok(named_by_oid(text, called))
+}
+
+/// The user's functions that a new expression calls. USAGE on the schemas that it names is checked only here. Other errors
+/// are reported when the caller binds the kept text.
+fn checked_calls(
+    cx: &ExecContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+) -> Result<Vec<(usize, Oid)>> {
+    match with_binder(cx, |bind_cx| functions_called(bind_cx, text, table)) {
+        Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied.unplaced()),
+        called => Ok(called.unwrap_or_default()),
+    }
 }
 
 /// As `kept_text`, of an expression that is computed without asking again who may call its functions.
@@ -205,7 +221,7 @@ pub(super) fn granted_text(
     table: Option<&TableDescriptor>,
 ) -> Result<String> {
     let catalog = cx.txn.catalog().snapshot();
-    let called = with_binder(cx, |bind_cx| functions_called(bind_cx, &text, table)).unwrap_or_default();
+    let called = checked_calls(cx, &text, table)?;
     for function in called.iter().filter_map(|(_, oid)| catalog.function(*oid)) {
         let object = privilege::Object::function(function);
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
@@ -237,7 +253,7 @@ pub(super) fn default_text(
     value: &sqlparser::ast::Expr,
     ty: TypeRef,
 ) -> Result<Option<String>> {
-    let text = kept_value(cx, value.to_string(), None, ty);
+    let text = kept_value(cx, value.to_string(), None, ty)?;
     check_place(cx, Place::Default, &text, None)?;
     let bound = bind_default(cx, &text, ty)?;
     if matches!(bound.kind, ExprKind::Const(Datum::Null)) {

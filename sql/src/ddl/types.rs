@@ -79,7 +79,7 @@ pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_
     let base = binding::collated(cx, usable_type(cx, &create.base)?, create.collation.as_ref())?;
     let mut domain = Domain { base, not_null: create.not_null, default: None, checks: vec![] };
     if let Some(default) = &create.default {
-        let text = kept_value(cx, default.to_string(), None, base);
+        let text = kept_value(cx, default.to_string(), None, base)?;
         bind_default(cx, &text, base)?;
         domain.default = Some(text);
     }
@@ -271,7 +271,10 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
     };
     match action {
         AlterAction::Default { value, .. } => {
-            let text = value.as_ref().map(|value| kept_value(cx, value.to_string(), None, domain.base));
+            let text = value
+                .as_ref()
+                .map(|value| kept_value(cx, value.to_string(), None, domain.base))
+                .transpose()?;
             if let Some(text) = &text {
                 bind_default(cx, text, domain.base)?;
             }

@@ -274,7 +274,7 @@ pub(in crate::ddl) fn settle_generated(
     cx: &ExecContext<'_>,
 ) -> Result<()> {
     let Some(text) = table.columns[at].generated.clone() else { return Ok(()) };
-    let text = stored::kept_value(cx, text, Some(&*table), table.columns[at].ty);
+    let text = stored::kept_value(cx, text, Some(&*table), table.columns[at].ty)?;
     let read = columns_read(&check_place(cx, Place::Generated, &text, Some(&*table))?);
     let refused = |message: &str| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
     if read.contains(&0) {

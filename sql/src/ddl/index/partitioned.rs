@@ -131,26 +131,28 @@ fn part_for(
     let catalog = cx.txn.catalog().snapshot();
     // One that names its table is written anew.
     let text = |text: &String, kind: Kind| match bind_stored_expr(catalog, text, Some(partition), None) {
-        Ok(_) => text.clone(),
+        Ok(_) => Ok(text.clone()),
         Err(_) => {
             let names = Names { catalog, session: cx.info };
             kept_text(cx, expression::shown(&names, &table, kind, text, Style::Plain), Some(partition))
         }
     };
-    let column = |column: &IndexColumn| IndexColumn {
-        column: partition.numbers_of(&table, &[column.column]).pop().unwrap_or(0),
-        expr: column.expr.as_ref().map(|expr| text(expr, Kind::Expression)),
-        ..column.clone()
+    let column = |column: &IndexColumn| {
+        Ok(IndexColumn {
+            column: partition.numbers_of(&table, &[column.column]).pop().unwrap_or(0),
+            expr: column.expr.as_ref().map(|expr| text(expr, Kind::Expression)).transpose()?,
+            ..column.clone()
+        })
     };
     Ok(IndexDescriptor {
         method: index.method,
-        columns: index.columns.iter().map(column).collect(),
+        columns: index.columns.iter().map(column).collect::<Result<_>>()?,
         include: partition.numbers_of(&table, &index.include),
         unique: index.unique,
         primary: index.primary,
         constraint: index.constraint,
         deferral: index.deferral,
-        predicate: index.predicate.as_ref().map(|predicate| text(predicate, Kind::Condition)),
+        predicate: index.predicate.as_ref().map(|predicate| text(predicate, Kind::Condition)).transpose()?,
         nulls_not_distinct: index.nulls_not_distinct,
         options: index.options.clone(),
         parent: index.oid,
