@@ -84,7 +84,7 @@ pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::Layer;
 pub(crate) use user_call::{concrete_function, runs_statements};
 pub(crate) use volatility::{changes, may_change};
-pub(crate) use walk::same_over;
+pub(crate) use walk::{same as same_expr, same_over};
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;

@@ -23,7 +23,7 @@ pub(super) fn find<'e>(expr: &'e Expr, test: &dyn Fn(&Expr) -> bool) -> Option<&
 }
 
 /// Equal but for positions in the text. Subqueries are equal when they are copies of one.
-pub(super) fn same(a: &Expr, b: &Expr) -> bool {
+pub(crate) fn same(a: &Expr, b: &Expr) -> bool {
     if a.ty != b.ty || head(a) != head(b) {
         return false;
     }

@@ -3,7 +3,7 @@
 
 use super::select::is_one_select;
 use super::table_read::has_volatile;
-use crate::bind::{conjuncts_of, runs_statements};
+use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::ir::{
     ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite,
 };
@@ -58,7 +58,13 @@ fn flatten(query: &mut Query) -> Result<()> {
             push_leakproof(query, range)?;
         }
         if let Some(place) = place.filter(|place| fits(query, range, *place)) {
+            let first_new = query.ranges.len() as u32;
             merge(query, range, place)?;
+            for new in (first_new..query.ranges.len() as u32).map(FromIndex) {
+                if query.from.iter().find_map(|item| place_of(item, new, true)) == Some(Place::Free) {
+                    push_leakproof(query, new)?;
+                }
+            }
             merged.push(range);
         }
     }
@@ -95,7 +101,9 @@ fn push_leakproof(query: &mut Query, range: FromIndex) -> Result<()> {
             ExprKind::Column(c) => Ok(Some(inner.targets[c.column as usize - 1].expr.clone())),
             _ => Ok(None),
         })?;
-        all.push(copy);
+        if !all.iter().any(|known| same_expr(known, &copy)) {
+            all.push(copy);
+        }
     }
     inner.filter = match all.len() {
         0 | 1 => all.pop(),
