@@ -3,6 +3,7 @@
 
 mod gin;
 pub(crate) mod partitions;
+mod sagas;
 
 use crate::support::{connect, options};
 use server::cli::Restore;

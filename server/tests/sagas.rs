@@ -1,5 +1,7 @@
 //! Sagas against a far side on loopback: their ends, what persons can do, and kill -9 in the middle.
 
+mod privileges;
+
 use crate::support::{self, ask, one};
 use axum::Router;
 use axum::extract::{Path, State};
@@ -90,7 +92,7 @@ async fn start(dir: &std::path::Path, saga_urls: String) -> (Server, Client) {
 }
 
 /// Waits until a query answers that.
-async fn becomes(client: &Client, sql: &str, wanted: &str) {
+pub(crate) async fn becomes(client: &Client, sql: &str, wanted: &str) {
     let end = Instant::now() + PATIENCE;
     loop {
         let found = one(client, sql).await;

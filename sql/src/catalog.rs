@@ -80,6 +80,7 @@ pub struct CatalogSnapshot {
     /// Functions of a name, whatever their arguments.
     functions: Arc<BTreeMap<(Oid, String), Vec<Oid>>>,
     collations: Arc<BTreeMap<(Oid, String), Oid>>,
+    sagas: Arc<BTreeMap<(Oid, String), Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
@@ -374,6 +375,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
+            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
                 Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
             }
@@ -432,6 +434,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
+            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
             Descriptor::Function(f) => {
                 if let Some(of_name) = Arc::make_mut(&mut self.functions).get_mut(&(f.schema, name)) {

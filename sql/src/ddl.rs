@@ -17,7 +17,7 @@
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
 //! - `migrate`: partitioned tables of older builds get the storage of today.
-//! - `temporary`: the session's own schema. Sagas are not in the catalog: see `saga`.
+//! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
 
 mod aggregate;
 mod alter;
@@ -66,6 +66,7 @@ mod rewrite;
 mod role;
 mod routine;
 mod row_value;
+pub(crate) mod saga;
 mod schema;
 mod sequence;
 mod setting;

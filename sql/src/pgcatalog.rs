@@ -8,7 +8,7 @@
 //! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
-//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `backups`, `cluster`.
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
 
@@ -41,6 +41,7 @@ pub(crate) mod query;
 pub(crate) mod relation;
 mod role;
 pub(crate) mod routine;
+mod saga;
 mod sequence;
 mod settings;
 pub(crate) mod source;

@@ -6,6 +6,7 @@
 //! - `need`: what a bound statement needs. It is asked once, when the statement is planned; a plan is
 //!   good for one role and one catalog version, so running it asks nothing.
 //! - `past`: columns that only an older snapshot has.
+//! - `system`: what older builds let roles attach to the server's own tables.
 //! - `tell`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
@@ -16,6 +17,7 @@ pub mod member;
 pub(crate) mod need;
 pub mod object;
 pub(crate) mod past;
+pub(crate) mod system;
 pub(crate) mod tell;
 
 pub(crate) use builtin::{builtin_acl, extension_acl};

@@ -2,26 +2,29 @@
 //!
 //! The way of a saga:
 //! 1. CREATE SAGA (`define`) reads and plans the statements of its steps (`definition`) and keeps them in the tables of
-//!    `store`.
+//!    `store`. Its schema, owner and privileges are in the catalog (`ddl::saga`).
 //! 2. `saga_start` (`functions`) adds a row in its caller's transaction; the commit rings the bell.
 //! 3. `saga_runner` takes up what is due, as far as its `pool` has sessions for it.
 //! 4. `machine` decides what comes next, from the saga's `log` alone; `drive` carries it out, step by step.
 //! 5. `saga_runner::site` is where that happens: a step in SQL commits together with its line in the log. A `call` of another system
 //!    has a line before and one after it, and the same key at every attempt.
 //!
+//! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.
 //! `values` writes and reads what steps hand to each other. `tests` play every saga of six steps with every crash.
 
 pub mod call;
 mod define;
 pub(crate) mod definition;
 pub(crate) mod drive;
+mod export;
 pub(crate) mod functions;
 pub(crate) mod log;
 pub(crate) mod machine;
 pub(crate) mod store;
 #[cfg(test)]
 mod tests;
+pub(crate) mod upgrade;
 pub(crate) mod values;
 
-pub(crate) use define::{create, drop_saga};
+pub(crate) use define::create;
 pub(crate) use functions::call as call_function;

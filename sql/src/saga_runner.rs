@@ -10,6 +10,7 @@ use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
 use crate::node::{Sagas, SqlNode};
 use crate::parse::Isolation;
+use crate::privilege::system::refuse_untrusted;
 use crate::saga::call::{CallError, Caller, Request, Response};
 use crate::saga::definition::Definition;
 use crate::saga::drive::{Lost, drive};
@@ -244,7 +245,8 @@ impl Runner {
     async fn ask(&self, database: Oid, question: Question) -> Result<Answer> {
         let mut lease = self.pool.session(database, Oid::BOOTSTRAP_ROLE).await?;
         let session = lease.session();
-        let info = session.begin_alone(Isolation::ReadCommitted, "sagas")?;
+        // The owner of the database sets the session's search path, and could put functions of its own first.
+        let info = session.begin_alone(Isolation::ReadCommitted, "sagas")?.as_server();
         let answer = match session.context(&info) {
             Ok(mut cx) => self.answer(question, &mut cx).await,
             Err(error) => Err(error),
@@ -253,6 +255,7 @@ impl Runner {
     }
 
     async fn answer(&self, question: Question, cx: &mut ExecContext<'_>) -> Result<Answer> {
+        refuse_untrusted(cx.txn.catalog().snapshot())?;
         let owner = self.owner;
         Ok(match question {
             Question::FreeOrphans => log::free_orphans(owner, now(), cx).await.map(|()| Answer::Done)?,

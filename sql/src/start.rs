@@ -1,6 +1,7 @@
-//! Puts the layers of a node together. `migration`: what it does to the tables of older builds first.
+//! Puts the layers of a node together. `migration`, `sagas`: what it does to the tables of older builds first.
 
 mod migration;
+mod sagas;
 
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
@@ -14,6 +15,7 @@ pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> 
     let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
     let node = SqlNode::load(db, options, engine).await?;
     migration::run(&node).await;
+    sagas::run(&node).await;
     jobs::start(&node);
     batch::columnar::start(&node)?;
     analyze::automatic::start(&node);

@@ -4,6 +4,7 @@ mod collation;
 pub(crate) mod function;
 mod lookup;
 mod reg;
+mod saga;
 
 use crate::catalog::builtin::definition::File;
 use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table, virtual_table_by_oid};

@@ -15,6 +15,7 @@ mod function;
 mod index;
 mod partition;
 mod policy;
+mod saga;
 mod schema;
 mod sequence;
 mod successor;
@@ -34,6 +35,7 @@ pub use function::*;
 pub use index::*;
 pub use partition::*;
 pub use policy::*;
+pub use saga::*;
 pub use schema::*;
 pub use sequence::*;
 pub use successor::*;
@@ -61,6 +63,7 @@ pub enum Descriptor {
     Composite(CompositeDescriptor),
     Function(FunctionDescriptor),
     Collation(CollationDescriptor),
+    Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
     Successor(SuccessorDescriptor),
 }
@@ -79,6 +82,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.oid,
             Descriptor::Function(d) => d.oid,
             Descriptor::Collation(d) => d.oid,
+            Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Successor(d) => d.oid,
         }
@@ -97,6 +101,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.database,
             Descriptor::Function(d) => d.database,
             Descriptor::Collation(d) => d.database,
+            Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Successor(d) => d.table.database,
         }
@@ -115,6 +120,7 @@ impl Descriptor {
             Descriptor::Composite(d) => d.database = database,
             Descriptor::Function(d) => d.database = database,
             Descriptor::Collation(d) => d.database = database,
+            Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Successor(d) => d.table.database = database,
         }
@@ -135,6 +141,7 @@ impl Descriptor {
             Descriptor::Composite(d) => Some(d.schema),
             Descriptor::Function(d) => Some(d.schema),
             Descriptor::Collation(d) => Some(d.schema),
+            Descriptor::Saga(d) => Some(d.schema),
         }
     }
 
@@ -149,6 +156,7 @@ impl Descriptor {
             Descriptor::Composite(d) => Some(&mut d.owner),
             Descriptor::Function(d) => Some(&mut d.owner),
             Descriptor::Collation(d) => Some(&mut d.owner),
+            Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
         }
@@ -165,6 +173,7 @@ impl Descriptor {
             Descriptor::Type(d) => Some(&mut d.acl),
             Descriptor::Composite(d) => Some(&mut d.acl),
             Descriptor::Function(d) => Some(&mut d.acl),
+            Descriptor::Saga(d) => Some(&mut d.acl),
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::Successor(_)
@@ -203,6 +212,7 @@ impl Descriptor {
             Descriptor::Composite(d) => &d.name,
             Descriptor::Function(d) => &d.name,
             Descriptor::Collation(d) => &d.name,
+            Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Successor(d) => &d.table.name,
         }

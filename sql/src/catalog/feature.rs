@@ -6,6 +6,7 @@
 //! (`Requirements`), and a build opens no directory that names one it does not know.
 
 use super::keys::has_nested_key;
+use super::sagas::{SAGA_SCHEMA, is_upgraded};
 use super::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::registry::RangeRow;
@@ -49,6 +50,15 @@ pub(crate) const FAMILIES: Feature = Feature {
                 || table.partition.as_ref().is_some_and(|partition| partition.has_rows)
                 || !table.inherits.is_empty()
         })
+    },
+};
+
+/// Older builds cannot read such a record, nor start a saga in the tables that go with it.
+pub(crate) const SAGA_OBJECTS: Feature = Feature {
+    name: "saga-objects",
+    is_in: |object, catalog| match object {
+        Descriptor::Table(table) => Some(table.schema) == catalog.schema(SAGA_SCHEMA) && is_upgraded(catalog),
+        other => matches!(other, Descriptor::Saga(_)),
     },
 };
 
@@ -132,6 +142,7 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted),
     },
     FAMILIES,
+    SAGA_OBJECTS,
     Feature {
         // All columns of the key would be set.
         name: "foreign-keys-that-set-some-columns",
@@ -279,6 +290,7 @@ mod tests {
             fields::<DefaultAcl>(),
             fields::<UserCast>(),
             fields::<CollationDescriptor>(),
+            fields::<SagaDescriptor>(),
             fields::<UserAggregate>(),
             fields::<AggregateMode>(),
             fields::<Membership>(),

@@ -1,6 +1,7 @@
 //! Where a database keeps its sagas.
 
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, SagaDescriptor};
+use crate::{Oid, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Only the server makes schemas whose names begin so.
@@ -14,4 +15,44 @@ pub(crate) fn view(catalog: &CatalogSnapshot, relation: &str) -> Option<Arc<Desc
         _ => return None,
     };
     catalog.relation(catalog.schema(SAGA_SCHEMA)?, name).cloned()
+}
+
+/// False until the first step of `saga::upgrade` has run on the tables of an older build.
+pub(crate) fn is_protected(catalog: &CatalogSnapshot) -> bool {
+    !matches!(view(catalog, "pg_saga_steps").as_deref(), Some(Descriptor::View(view)) if !view.is_security_barrier())
+}
+
+/// False until its second step has run: until then sagas have no descriptors.
+pub(crate) fn is_upgraded(catalog: &CatalogSnapshot) -> bool {
+    let table = catalog.schema(SAGA_SCHEMA).and_then(|schema| catalog.relation(schema, "definition"));
+    table
+        .and_then(|table| catalog.table(table.oid()))
+        .is_none_or(|table| table.column_named("scope").is_some())
+}
+
+pub(crate) fn no_saga(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("saga \"{name}\" does not exist"))
+}
+
+impl CatalogSnapshot {
+    fn saga(&self, oid: Oid) -> Option<&SagaDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::Saga(saga) => Some(saga),
+            _ => None,
+        }
+    }
+
+    /// By schema, then by name.
+    pub(crate) fn sagas(&self) -> impl Iterator<Item = &SagaDescriptor> {
+        self.sagas.values().filter_map(|oid| self.saga(*oid))
+    }
+
+    pub(crate) fn saga_in(&self, schema: Oid, name: &str) -> Option<&SagaDescriptor> {
+        self.saga(*self.sagas.get(&(schema, name.to_owned()))?)
+    }
+
+    /// The saga that an unqualified name means. `pg_saga` is searched after the path.
+    pub(crate) fn saga_along(&self, path: &[Oid], name: &str) -> Option<&SagaDescriptor> {
+        path.iter().copied().chain(self.schema(SAGA_SCHEMA)).find_map(|schema| self.saga_in(schema, name))
+    }
 }

@@ -304,6 +304,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::Role(_) => (SqlState::DUPLICATE_OBJECT, "role"),
         Descriptor::Schema(_) => (SqlState::DUPLICATE_SCHEMA, "schema"),
         Descriptor::Type(_) => (SqlState::DUPLICATE_OBJECT, "type"),
+        Descriptor::Saga(_) => (SqlState::DUPLICATE_OBJECT, "saga"),
         Descriptor::Collation(_) => (SqlState::DUPLICATE_OBJECT, "collation"),
         Descriptor::Function(_) => (SqlState::DUPLICATE_FUNCTION, "function"),
         _ => (SqlState::DUPLICATE_TABLE, "relation"),

@@ -93,6 +93,7 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Schema => catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned(),
         ObjectKind::Database => catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned(),
         ObjectKind::Extension => catalog.extension(&last()?).and_then(|e| catalog.get(e.oid)).cloned(),
+        ObjectKind::Saga => super::saga::find(parts(name)?, cx)?,
         ObjectKind::Collation => collation::find(name, cx)?,
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
@@ -131,6 +132,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Composite(d) => &mut d.comment,
         Descriptor::Function(d) => &mut d.comment,
         Descriptor::Collation(d) => &mut d.comment,
+        Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Successor(d) => &mut d.table.comment,
     }

@@ -10,6 +10,7 @@ mod message;
 mod named;
 mod texts;
 
+use crate::catalog::sagas::SAGA_SCHEMA;
 pub(super) use message::{confirm, describe, kind_word, required_by};
 pub(super) use texts::is_named_in_expressions;
 use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
@@ -241,6 +242,8 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 for object in catalog.objects() {
                     let is_inside = match &**object {
                         Descriptor::Extension(extension) => extension.schema == oid,
+                        // Its steps are rows in there.
+                        Descriptor::Saga(_) if catalog.schema(SAGA_SCHEMA) == Some(oid) => true,
                         other => other.schema() == Some(oid) && stands_alone(other),
                     };
                     if is_inside {

@@ -2,7 +2,7 @@
 
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
-use super::{change, collation, composite, database, index, types};
+use super::{change, collation, composite, database, index, saga, types};
 use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::exec::access::ExecContext;
@@ -100,9 +100,11 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         ObjectKind::Collation => return no_collation(&display(name)),
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
         ObjectKind::Database => SqlState::INVALID_CATALOG_NAME,
-        ObjectKind::Type | ObjectKind::Domain | ObjectKind::Index | ObjectKind::Extension => {
-            SqlState::UNDEFINED_OBJECT
-        }
+        ObjectKind::Type
+        | ObjectKind::Domain
+        | ObjectKind::Index
+        | ObjectKind::Extension
+        | ObjectKind::Saga => SqlState::UNDEFINED_OBJECT,
         _ => SqlState::UNDEFINED_TABLE,
     };
     SqlError::new(code, format!("{} \"{}\" does not exist", kind.word(), display(name)))
@@ -114,6 +116,7 @@ fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<O
     match kind {
         ObjectKind::Schema => Ok(catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned()),
         ObjectKind::Extension => extension(&last()?, catalog),
+        ObjectKind::Saga => saga::find(parts(name)?, cx),
         ObjectKind::Collation => collation::find(name, cx),
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
         ObjectKind::Database => Ok(catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned()),
@@ -158,6 +161,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Role(_) => ObjectKind::Role,
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
+        Descriptor::Saga(_) => ObjectKind::Saga,
         Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) => ObjectKind::Extension,
     }
@@ -226,6 +230,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Database(d) => d.owner,
         Descriptor::Function(d) => d.owner,
         Descriptor::Collation(d) => d.owner,
+        Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Role(_) => Oid::NONE,
@@ -317,6 +322,10 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
                     let key = crate::catalog::store::sequence_key(sequence).into();
                     cx.txn.write(cx.node, "DROP SEQUENCE")?.delete(key);
                     change::remove(cx, &found).await
+                }
+                Descriptor::Saga(dropped) => {
+                    change::remove(cx, &found).await?;
+                    Box::pin(saga::retire(dropped, cx)).await
                 }
                 _ => change::remove(cx, &found).await,
             }

@@ -192,7 +192,7 @@ fn require_on_columns(
 ) -> Result<()> {
     let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
     let columns = columns.iter().copied().collect();
-    if may_use(catalog, role, table.owner, &table.columns, wanted, &columns) {
+    if may_use(catalog, role, &Object::table(table), &table.columns, wanted, &columns) {
         return Ok(());
     }
     Object::table(table).require(catalog, role, wanted, &table.name)

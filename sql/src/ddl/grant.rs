@@ -2,8 +2,9 @@
 //!
 //! What changes is the object's own descriptor, so every plan over it is made, and checked, anew.
 
-use super::{change, names, role, routine};
+use super::{change, names, role, routine, saga};
 use crate::bind::Names;
+use crate::catalog::sagas::no_saga;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store;
@@ -47,6 +48,7 @@ fn targets(targets: &Targets, cx: &ExecContext<'_>) -> Result<Vec<std::sync::Arc
                 let wanted = |d: &&std::sync::Arc<Descriptor>| match &***d {
                     Descriptor::Table(_) | Descriptor::View(_) => *kind == ObjectKind::Table,
                     Descriptor::Sequence(_) => *kind == ObjectKind::Sequence,
+                    Descriptor::Saga(_) => *kind == ObjectKind::Saga,
                     Descriptor::Function(_) => *kind == ObjectKind::Function,
                     _ => false,
                 };
@@ -66,6 +68,7 @@ fn named(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<std:
         ObjectKind::Table | ObjectKind::Sequence => return relation(kind, name, cx),
         ObjectKind::Schema => catalog.schema(last).ok_or_else(|| names::no_schema(last))?,
         ObjectKind::Database => catalog.database(last).ok_or_else(|| names::no_database(last))?.oid,
+        ObjectKind::Saga => return saga::find(name.to_vec(), cx)?.ok_or_else(|| no_saga(&name.join("."))),
         ObjectKind::Type => {
             let names = Names { catalog, session: cx.info };
             let quoted: Vec<String> = name.iter().map(|n| crate::quote::quote_identifier(n)).collect();
@@ -276,7 +279,7 @@ impl<'a> Order<'a> {
             let catalog = cx.txn.catalog().snapshot();
             // Who may grant on the table may grant on its columns.
             let both: Vec<AclItem> = table_acl.iter().chain(&column.acl).flatten().cloned().collect();
-            let together = Object { kind: ObjectKind::Column, owner, acl: Some(&both) };
+            let together = Object::new(ObjectKind::Column, owner, Some(&both));
             let (grantor, can) = best_grantor(catalog, &together, cx.info.role, wanted);
             let rights = together.rights(catalog, cx.info.role);
             if can.is_empty() && rights.held.is_empty() && rights.grantable.is_empty() {
@@ -340,6 +343,10 @@ pub(super) async fn defaults(
 ) -> Result<&'static str> {
     let order = Order::new(grant, cx)?;
     let Targets::Future(kind) = grant.targets else { return Err(SqlError::internal("no kind of object")) };
+    if kind == ObjectKind::Saga {
+        // pg_dump fails on a row of pg_default_acl whose kind it does not know.
+        return Err(SqlError::not_built("ALTER DEFAULT PRIVILEGES on sagas"));
+    }
     if kind == ObjectKind::Schema && !schemas.is_empty() {
         let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
@@ -386,7 +393,7 @@ impl Order<'_> {
         };
         let at = lists.iter().position(|d| d.role == role && d.kind == kind);
         let old = at.map_or_else(|| without.clone(), |at| lists[at].acl.clone());
-        let mut acl = self.list(catalog, &Object { kind, owner: role, acl: Some(&old) }, role, wanted)?;
+        let mut acl = self.list(catalog, &Object::new(kind, role, Some(&old)), role, wanted)?;
         default::sort(&mut acl);
         default::sort(&mut without);
         match (at, acl == without) {

@@ -103,7 +103,7 @@ pub(super) fn refuse_elsewhere(element: &Statement, schema: Oid, cx: &ExecContex
 }
 
 /// 42501 for who may not make schemas in the database.
-fn require_create(cx: &ExecContext<'_>) -> Result<()> {
+pub(super) fn require_create(cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
     match Object::of(database) {
@@ -112,12 +112,12 @@ fn require_create(cx: &ExecContext<'_>) -> Result<()> {
     }
 }
 
-/// Makes a schema of the server itself: its name may be a reserved one.
+/// Makes a schema of the server itself: its name may be a reserved one, and default privileges do not apply.
 pub(crate) async fn create_own(name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     let oid = cx.node.next_oid().await?;
     let (database, owner) = (cx.info.database, Oid::BOOTSTRAP_ROLE);
     let schema = SchemaDescriptor { oid, database, name: name.to_owned(), owner, ..Default::default() };
-    change::create(cx, Descriptor::Schema(schema)).await
+    change::add(cx, Descriptor::Schema(schema)).await
 }
 
 /// The role after AUTHORIZATION.

@@ -6,7 +6,7 @@ use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
     aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension, function,
-    grant, index, large_object, policy, range, restore, routine, schema, sequence, setting, statistics,
+    grant, index, large_object, policy, range, restore, routine, saga, schema, sequence, setting, statistics,
     table, trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
@@ -167,7 +167,7 @@ async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result
         Definition::DropStatistics { names, if_exists } => {
             statistics::drop(names, *if_exists, cx).await.map(|()| "DROP STATISTICS")?
         }
-        Definition::CreateSaga(_) | Definition::DropSaga { .. } | Definition::Do(_) => {
+        Definition::CreateSaga(_) | Definition::Do(_) => {
             return Err(SqlError::internal("no change of the catalog"));
         }
         Definition::LargeObject { number, change } => large_object::change(number, change, cx).await?,
@@ -218,6 +218,7 @@ async fn alter_object(
     match kind {
         ObjectKind::Schema => schema::alter(name, first?, cx).await,
         ObjectKind::Database => database::alter(name, first?, cx).await,
+        ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
         ObjectKind::Extension => extension::alter(name, first?, cx).await,
         ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, only, cx).await,

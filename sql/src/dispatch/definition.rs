@@ -2,8 +2,10 @@
 
 use crate::exec::access::ExecContext;
 use crate::log::audit::Entry;
+use crate::parse::access::{AccessStatement, Grant, Targets};
+use crate::parse::definition::{CommentOn, ObjectKind};
 use crate::parse::{Body, Definition, Statement};
-use crate::{Result, ddl, plpgsql, saga};
+use crate::{Result, ddl, plpgsql, saga, words};
 
 /// Runs one; its command tag.
 pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
@@ -25,13 +27,32 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
 }
 
 async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
-    let Body::Definition(definition) = &statement.body else { return ddl::run(statement, cx).await };
-    let tag = match &**definition {
-        Definition::CreateSaga(create) => saga::create(create, cx).await.map(|()| "CREATE SAGA")?,
-        Definition::DropSaga { name, if_exists } => {
-            saga::drop_saga(name, *if_exists, cx).await.map(|()| "DROP SAGA")?
-        }
-        _ => return ddl::run(statement, cx).await,
-    };
-    Ok(tag.into())
+    if names_saga(&statement.body) {
+        saga::upgrade::complete(cx).await?;
+    }
+    if let Body::Definition(definition) = &statement.body
+        && let Definition::CreateSaga(create) = &**definition
+    {
+        return saga::create(create, cx).await.map(|()| "CREATE SAGA".into());
+    }
+    ddl::run(statement, cx).await
+}
+
+fn names_saga(body: &Body) -> bool {
+    match body {
+        Body::Definition(definition) => match &**definition {
+            Definition::Drop { kind, .. }
+            | Definition::Alter { kind, .. }
+            | Definition::Comment { on: CommentOn::Object { kind, .. }, .. } => *kind == ObjectKind::Saga,
+            other => matches!(other, Definition::CreateSaga(_)),
+        },
+        Body::Access(access) => match &**access {
+            AccessStatement::Grant(Grant {
+                targets: Targets::Named { kind, .. } | Targets::AllInSchemas { kind, .. },
+                ..
+            }) => *kind == words::ObjectKind::Saga,
+            _ => false,
+        },
+        _ => false,
+    }
 }

@@ -21,6 +21,16 @@ impl SessionInfo {
         SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, Behalf::Upkeep) }
     }
 
+    /// The session with the privileges of the server itself, for statements on the server's own tables.
+    pub(crate) fn as_server(&self) -> Arc<SessionInfo> {
+        Arc::new(SessionInfo {
+            role: Oid::BOOTSTRAP_ROLE,
+            superuser: true,
+            search_path: Arc::from([]),
+            ..SessionInfo::clone(self)
+        })
+    }
+
     pub(crate) fn acting_as(&self, catalog: &CatalogSnapshot, owner: Oid, behalf: Behalf) -> SessionInfo {
         let role_name: Arc<str> = catalog.role_by_oid(owner).map_or("", |role| &role.name).into();
         SessionInfo {

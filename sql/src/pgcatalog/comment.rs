@@ -100,7 +100,11 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
                 domain.checks.iter().for_each(|c| add(PG_CONSTRAINT, c.oid, 0, &c.comment));
             }
         }
-        Descriptor::Schema(_) | Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Successor(_) => {}
+        Descriptor::Schema(_)
+        | Descriptor::Database(_)
+        | Descriptor::Role(_)
+        | Descriptor::Successor(_)
+        | Descriptor::Saga(_) => {}
     }
 }
 

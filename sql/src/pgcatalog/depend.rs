@@ -347,7 +347,9 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,
         Descriptor::Database(_) => PG_DATABASE,
-        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => return None,
+        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) | Descriptor::Saga(_) => {
+            return None;
+        }
     };
     Some((class, descriptor.oid()))
 }

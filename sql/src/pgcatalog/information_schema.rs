@@ -48,7 +48,7 @@ pub(super) fn owns(cx: &CatalogCx<'_>, owner: Oid) -> bool {
 /// Whether it owns it, or has any of the privileges on it.
 fn sees(cx: &CatalogCx<'_>, kind: ObjectKind, owner: Oid, acl: Option<&Vec<AclItem>>, wanted: &str) -> bool {
     let wanted = parse(kind, wanted).unwrap_or_default();
-    let object = Object { kind, owner, acl: acl.map(Vec::as_slice) };
+    let object = Object::new(kind, owner, acl.map(Vec::as_slice));
     owns(cx, owner) || allowed(cx.catalog, cx.session.role, &object, &wanted)
 }
 

@@ -4,7 +4,7 @@ use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, cluster, collation, column_statistics, comment,
     constraint, database, depend, extension, group_statistics, index, jobs, locks, partition, policy,
-    relation, role, routine, sequence, settings, statistics, trigger, types, views,
+    relation, role, routine, saga, sequence, settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -98,6 +98,7 @@ const PG_CATALOG: &[(&str, Source)] = &[
     ("pg_rewrite", Source::Computed(depend::rules)),
     ("pg_roles", Source::Computed(role::roles)),
     ("pg_rules", Source::Empty),
+    ("pg_saga_definitions", Source::Computed(saga::definitions)),
     // Before the first saga of a database: then they are views (`catalog::sagas::view`).
     ("pg_saga_steps", Source::Empty),
     ("pg_sagas", Source::Empty),

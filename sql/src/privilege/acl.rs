@@ -69,7 +69,7 @@ pub fn changed(
 
 impl List<'_> {
     fn rights(&self, role: Oid) -> Rights {
-        Object { kind: self.kind, owner: self.owner, acl: Some(&self.items) }.rights(self.catalog, role)
+        Object::new(self.kind, self.owner, Some(&self.items)).rights(self.catalog, role)
     }
 
     fn position(&self, item: &AclItem) -> Option<usize> {
@@ -182,7 +182,7 @@ mod tests {
     const B: Oid = Oid(20_002);
 
     fn change(items: Vec<AclItem>, grantor: Oid, grantee: Oid, action: Action) -> Result<Vec<AclItem>> {
-        let object = Object { kind: ObjectKind::Table, owner: OWNER, acl: Some(&items) };
+        let object = Object::new(ObjectKind::Table, OWNER, Some(&items));
         let change = AclChange { grantees: &[grantee], grantor, privileges: Privileges::SELECT, action };
         changed(&CatalogSnapshot::default(), &object, &change)
     }

@@ -442,7 +442,7 @@ impl Need {
         ];
         let by_columns = kinds.iter().fold(Privileges::NONE, |all, (one, _)| all.with(*one));
         let held = |one: Privileges, used: &BTreeSet<i16>| {
-            !missing.contains(one) || may_use(catalog, self.role, object.owner, columns, one, used)
+            !missing.contains(one) || may_use(catalog, self.role, &object, columns, one, used)
         };
         if by_columns.contains(missing) && kinds.iter().all(|(one, used)| held(*one, used)) {
             return Ok(());
@@ -463,13 +463,17 @@ impl Need {
 pub(crate) fn may_use(
     catalog: &CatalogSnapshot,
     role: Oid,
-    owner: Oid,
+    relation: &Object<'_>,
     columns: &[Column],
     privilege: Privileges,
     used: &BTreeSet<i16>,
 ) -> bool {
-    let given =
-        |column: &Column| Object::column(owner, column).rights(catalog, role).held.contains(privilege);
+    if relation.reserved(catalog).intersects(privilege) {
+        return false;
+    }
+    let given = |column: &Column| {
+        Object::column(relation.owner, column).rights(catalog, role).held.contains(privilege)
+    };
     let mut live = columns.iter().filter(|c| !c.dropped);
     if used.is_empty() {
         return live.any(given);
@@ -487,7 +491,7 @@ pub(crate) fn require_sequence(
     sequence: &crate::catalog::SequenceDescriptor,
     any: Privileges,
 ) -> Result<()> {
-    let object = Object { kind: ObjectKind::Sequence, owner: sequence.owner, acl: sequence.acl.as_deref() };
+    let object = Object::sequence(sequence);
     if object.rights(catalog, role).held.intersects(any) {
         return Ok(());
     }

@@ -1,7 +1,11 @@
 //! An object as privileges see it, and what a role may do with it.
 
 use super::member::{self, READ_ALL_DATA, Through, WRITE_ALL_DATA, roles_of};
-use crate::catalog::{AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, TableDescriptor};
+use crate::catalog::sagas::SAGA_SCHEMA;
+use crate::catalog::{
+    AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, SagaDescriptor, SequenceDescriptor,
+    TableDescriptor,
+};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -11,6 +15,8 @@ pub struct Object<'a> {
     pub kind: ObjectKind,
     pub owner: Oid,
     pub acl: Option<&'a [AclItem]>,
+    /// The schema that it is, or is in, where that can make it a system object.
+    pub schema: Option<Oid>,
 }
 
 /// What a role may do with an object, and what of it it may grant to others.
@@ -21,6 +27,10 @@ pub struct Rights {
 }
 
 impl<'a> Object<'a> {
+    pub fn new(kind: ObjectKind, owner: Oid, acl: Option<&'a [AclItem]>) -> Object<'a> {
+        Object { kind, owner, acl, schema: None }
+    }
+
     /// `None` for what has no privileges: indexes, roles.
     pub fn of(descriptor: &'a Descriptor) -> Option<Object<'a>> {
         let (kind, owner, acl) = match descriptor {
@@ -32,31 +42,45 @@ impl<'a> Object<'a> {
             Descriptor::Type(d) => (ObjectKind::Type, d.owner, &d.acl),
             Descriptor::Composite(d) => (ObjectKind::Type, d.owner, &d.acl),
             Descriptor::Function(d) => return Some(Object::function(d)),
+            Descriptor::Saga(d) => return Some(Object::saga(d)),
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::Successor(_)
             | Descriptor::Collation(_)
             | Descriptor::Extension(_) => return None,
         };
-        Some(Object { kind, owner, acl: acl.as_deref() })
+        let schema = if kind == ObjectKind::Schema { Some(descriptor.oid()) } else { descriptor.schema() };
+        Some(Object { kind, owner, acl: acl.as_deref(), schema })
     }
 
     pub fn table(table: &'a TableDescriptor) -> Object<'a> {
-        Object { kind: ObjectKind::Table, owner: table.owner, acl: table.acl.as_deref() }
+        Object {
+            schema: Some(table.schema),
+            ..Object::new(ObjectKind::Table, table.owner, table.acl.as_deref())
+        }
+    }
+
+    pub fn sequence(sequence: &'a SequenceDescriptor) -> Object<'a> {
+        let object = Object::new(ObjectKind::Sequence, sequence.owner, sequence.acl.as_deref());
+        Object { schema: Some(sequence.schema), ..object }
+    }
+
+    pub fn saga(saga: &'a SagaDescriptor) -> Object<'a> {
+        Object::new(ObjectKind::Saga, saga.owner, saga.acl.as_deref())
     }
 
     pub fn function(function: &'a FunctionDescriptor) -> Object<'a> {
-        Object { kind: ObjectKind::Function, owner: function.owner, acl: function.acl.as_deref() }
+        Object::new(ObjectKind::Function, function.owner, function.acl.as_deref())
     }
 
     /// A column's own list: what it adds to the table's.
     pub fn column(owner: Oid, column: &'a Column) -> Object<'a> {
-        Object { kind: ObjectKind::Column, owner, acl: column.acl.as_deref() }
+        Object::new(ObjectKind::Column, owner, column.acl.as_deref())
     }
 
     /// An object of PostgreSQL's own, with its kind's default.
     pub fn builtin(kind: ObjectKind) -> Object<'static> {
-        Object { kind, owner: Oid::BOOTSTRAP_ROLE, acl: None }
+        Object::new(kind, Oid::BOOTSTRAP_ROLE, None)
     }
 
     /// What `role` may do, its own rights and those of the roles it inherits from together.
@@ -80,7 +104,24 @@ impl<'a> Object<'a> {
         for (_, given) in data.iter().filter(|(role, _)| roles.contains(role)) {
             rights.held = rights.held.with(*given);
         }
+        rights.held = rights.held.without(self.reserved(catalog));
         rights
+    }
+
+    /// Whether it holds the server's own state: the schema `pg_saga`, or one of the server's relations in it.
+    pub(crate) fn is_system(&self, catalog: &CatalogSnapshot) -> bool {
+        self.owner == Oid::BOOTSTRAP_ROLE
+            && self.schema.is_some()
+            && self.schema == catalog.schema(SAGA_SCHEMA)
+    }
+
+    /// The privileges that only superusers have, whatever was granted. Like a system catalog, a system object can only be read.
+    pub(crate) fn reserved(&self, catalog: &CatalogSnapshot) -> Privileges {
+        match self.kind {
+            _ if !self.is_system(catalog) => Privileges::NONE,
+            ObjectKind::Schema => Privileges::CREATE,
+            kind => kind.all().without(Privileges::SELECT),
+        }
     }
 
     /// What the roles of a list have by the object's own list, PUBLIC's rights included.

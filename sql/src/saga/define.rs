@@ -1,20 +1,15 @@
-//! CREATE SAGA, DROP SAGA, and what EXPLAIN SAGA shows.
+//! CREATE SAGA, and what EXPLAIN SAGA shows.
 
 use super::definition::{Column, Definition, Sight, Statement, Types, call_columns, statement, steps_of};
 use super::machine::{Kind, Retry};
-use super::store::{Fields, as_server, ask, boolean, ensure, int4, int8, text};
-use crate::catalog::sagas::SAGA_SCHEMA;
+use super::store::{Fields, ask, ensure, int4, oid, text};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::parse::definition::{CreateSaga, SagaStep, Work};
 use crate::parse::{self, Body, Isolation};
 use crate::plan::prepare::resolve_type;
 use crate::plan::{Plans, plan_inner};
-use crate::privilege::Object;
-use crate::privilege::member::has_rights_of;
-use crate::types::Datum;
-use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;
 use std::collections::HashSet;
 use std::fmt::Write;
@@ -28,107 +23,23 @@ pub(crate) fn create<'c>(create: &'c CreateSaga, cx: &'c mut ExecContext<'_>) ->
 }
 
 async fn define(create: &CreateSaga, cx: &mut ExecContext<'_>) -> Result<()> {
-    require_create(cx)?;
+    let schema = ddl::saga::target(create, cx)?;
     check_names(create)?;
     let types = serde_json::to_string(&analyse(create, cx)?);
     let types = types.map_err(|error| SqlError::internal(format!("types of a saga: {error}")))?;
-    let role = cx.info.role;
-    let info = as_server(cx.info);
-    let cx = &mut cx.with_info(&info);
-    ensure(cx).await?;
-    let versions = versions(&create.name, cx).await?;
-    if let Some(current) = versions.iter().find(|version| version.is_current) {
-        if !create.or_replace {
-            return Err(exists(&create.name));
-        }
-        retire(&create.name, current, role, cx).await?;
-    }
-    let version = versions.iter().map(|version| version.number).max().unwrap_or(0) + 1;
-    let row = [
-        text(Some(&create.name)),
-        int4(version),
-        (Oid::OID, Datum::Oid(role)),
-        text(Some(&create.source)),
-        text(Some(types)),
-    ];
-    let insert = "INSERT INTO pg_saga.definition (name, version, owner, source, types, is_current)
-        VALUES ($1, $2, $3, $4, $5, true)";
-    match ask(insert, &row, cx).await {
-        Err(error) if error.code() == SqlState::UNIQUE_VIOLATION => Err(exists(&create.name)),
-        inserted => inserted.map(drop),
-    }
-}
+    let (role, server) = (cx.info.role, cx.info.as_server());
+    ensure(&mut cx.with_info(&server)).await?;
+    let saga = ddl::saga::create(create, schema, cx).await?;
 
-/// Sagas under way keep their definition; nobody can start another.
-pub(crate) fn drop_saga<'c>(
-    name: &'c str,
-    if_exists: bool,
-    cx: &'c mut ExecContext<'_>,
-) -> BoxFuture<'c, Result<()>> {
-    Box::pin(remove(name, if_exists, cx))
-}
-
-async fn remove(name: &str, if_exists: bool, cx: &mut ExecContext<'_>) -> Result<()> {
-    let role = cx.info.role;
-    let info = as_server(cx.info);
-    let cx = &mut cx.with_info(&info);
-    let is_known = cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_some();
-    let versions = if is_known { versions(name, cx).await? } else { vec![] };
-    match versions.iter().find(|version| version.is_current) {
-        Some(current) => retire(name, current, role, cx).await,
-        None if if_exists => {
-            let message = format!("saga \"{name}\" does not exist, skipping");
-            cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-            Ok(())
-        }
-        None => Err(missing(name)),
-    }
-}
-
-pub(super) fn missing(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("saga \"{name}\" does not exist"))
-}
-
-fn exists(name: &str) -> SqlError {
-    SqlError::new(SqlState::DUPLICATE_OBJECT, format!("saga \"{name}\" already exists"))
-}
-
-/// Sagas belong to no schema, but to their database.
-fn require_create(cx: &ExecContext<'_>) -> Result<()> {
-    let catalog = cx.txn.catalog().snapshot();
-    let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
-    match Object::of(database) {
-        Some(object) => object.require(catalog, cx.info.role, Privileges::CREATE, database.name()),
-        None => Ok(()),
-    }
-}
-
-struct Version {
-    id: i64,
-    number: i32,
-    owner: Oid,
-    is_current: bool,
-}
-
-/// All versions of a definition, locked.
-async fn versions(name: &str, cx: &mut ExecContext<'_>) -> Result<Vec<Version>> {
-    let select = "SELECT id, version, owner, is_current FROM pg_saga.definition WHERE name = $1 FOR UPDATE";
-    let rows = ask(select, &[text(Some(name))], cx).await?.rows;
-    let version = |row| {
-        let mut row = Fields::of(row);
-        let (id, number) = (row.required_number()?, row.required_number()?);
-        Ok(Version { id, number, owner: Oid(row.required_number()?), is_current: row.is_true() })
-    };
-    rows.into_iter().map(version).collect()
-}
-
-/// Nobody starts this version any more. `role` wants that.
-async fn retire(name: &str, version: &Version, role: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
-    if !has_rights_of(cx.txn.catalog().snapshot(), role, version.owner) {
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of saga {name}")));
-    }
-    let update = "UPDATE pg_saga.definition SET is_current = $2 WHERE id = $1";
-    ask(update, &[int8(Some(version.id)), boolean(false)], cx).await.map(drop)
+    let cx = &mut cx.with_info(&server);
+    let (name, scope) = (text(Some(&saga.name)), oid(saga.scope));
+    let select = "SELECT max(version) FROM pg_saga.definition WHERE name = $1 AND scope = $2";
+    let last = ask(select, &[name.clone(), scope.clone()], cx).await?.rows.pop();
+    let version = last.and_then(|row| Fields::of(row).number()).unwrap_or(0) + 1;
+    let row = [name, scope, int4(version), oid(role), text(Some(&create.source)), text(Some(types))];
+    let insert = "INSERT INTO pg_saga.definition (name, scope, version, owner, source, types, is_current)
+        VALUES ($1, $2, $3, $4, $5, $6, true)";
+    ask(insert, &row, cx).await.map(drop)
 }
 
 fn check_names(create: &CreateSaga) -> Result<()> {

@@ -69,6 +69,8 @@ pub(crate) struct Step {
 #[derive(Debug)]
 pub(crate) struct Definition {
     pub(crate) name: String,
+    /// Its CREATE SAGA, after the name.
+    pub(super) body: String,
     pub(crate) isolation: Isolation,
     /// From the start of a saga on.
     pub(super) deadline: Option<Duration>,
@@ -101,8 +103,8 @@ impl Definition {
         let steps = steps.collect::<Result<_>>()?;
         let shape = shape(&declared);
         let CreateSaga { isolation, deadline, .. } = create;
-        let name = create.name.clone();
-        Ok(Definition { name, isolation, deadline, types, steps, shape, plans: Plans::default() })
+        let (name, body) = (create.name.clone(), create.body.clone());
+        Ok(Definition { name, body, isolation, deadline, types, steps, shape, plans: Plans::default() })
     }
 
     pub(crate) fn statement(&self, task: Task) -> Result<&Statement> {

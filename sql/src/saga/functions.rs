@@ -1,16 +1,22 @@
 //! The functions of sagas that run statements. They do so in the transaction of their caller, with the rights of the
 //! server: who may call what is asked here.
 
-use super::define::{missing, plan_text};
+use super::define::plan_text;
 use super::definition::Definition;
-use super::store::{Fields, as_server, ask, int8, moment, text};
+use super::store::{Fields, ask, int8, moment, oid, text};
 use super::values::Values;
-use crate::catalog::sagas::SAGA_SCHEMA;
+use super::{export, upgrade};
+use crate::bind::Names;
+use crate::catalog::sagas::{SAGA_SCHEMA, is_upgraded, no_saga};
+use crate::catalog::{SagaDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::info::effects::Effect;
 use crate::info::{SessionInfo, running_step};
+use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
+use crate::privilege::system::refuse_untrusted;
 use crate::types::{Datum, now};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -21,6 +27,33 @@ const RETRY: Oid = Oid(15_022);
 const SKIP: Oid = Oid(15_023);
 const ABORT: Oid = Oid(15_024);
 const PLAN: Oid = Oid(15_025);
+const EXPORT: Oid = Oid(15_028);
+
+/// The statements that depend on the layout of the tables.
+pub(super) struct Statements {
+    /// The current version, by name and scope.
+    pub(super) current: &'static str,
+    /// Adds a saga unless its idempotency key is taken.
+    pub(super) start: &'static str,
+    /// The saga that has the key, and its role; by name, key, scope and role.
+    pub(super) started: &'static str,
+}
+
+const STATEMENTS: Statements = Statements {
+    current: "SELECT id FROM pg_saga.definition WHERE name = $1 AND scope = $2 AND is_current",
+    start: "INSERT INTO pg_saga.saga
+            (definition, name, idempotency_key, args, role, state, next_run, deadline, started, scope, schemaname)
+        VALUES ($1, $2, $3, $4::jsonb, $5, 'running', $6, $7, $6, $8, $9)
+        ON CONFLICT (name, idempotency_key, scope, role) DO NOTHING RETURNING id, role",
+    started: "SELECT id, role FROM pg_saga.saga
+        WHERE name = $1 AND idempotency_key = $2 AND scope = $3 AND role = $4",
+};
+
+impl Statements {
+    fn of(cx: &ExecContext<'_>) -> &'static Statements {
+        if is_upgraded(cx.txn.catalog().snapshot()) { &STATEMENTS } else { &upgrade::OLD_STATEMENTS }
+    }
+}
 
 /// The answer of one of them.
 pub(crate) fn call<'c>(
@@ -34,7 +67,8 @@ pub(crate) fn call<'c>(
 
 async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
     let caller = cx.info.clone();
-    let info = as_server(&caller);
+    let info = caller.as_server();
+    refuse_untrusted(cx.txn.catalog().snapshot())?;
     let outer = cx.txn.outer_statement();
     let mut args = args.into_iter();
     let mut next = || args.next().unwrap_or(Datum::Null);
@@ -48,8 +82,10 @@ async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Re
             ABORT => intervene(Order::Abort, next(), next(), &caller, cx).await,
             PLAN => {
                 let name = required_text(next(), "the name of a saga")?;
-                Ok(Datum::text(plan_text(&current(&name, cx).await?.1)))
+                let saga = executable(&name, &caller, cx)?;
+                Ok(Datum::text(plan_text(&current(&saga, cx).await?.1)))
             }
+            EXPORT => export::script(next(), &caller, cx).await.map(Datum::text),
             _ => Err(SqlError::internal(format!("function {function} runs no statements"))),
         }
     };
@@ -64,13 +100,26 @@ fn required_text(value: Datum, what: &str) -> Result<String> {
     }
 }
 
-/// The version of a saga's definition that starts now.
-async fn current(name: &str, cx: &mut ExecContext<'_>) -> Result<(i64, Arc<Definition>)> {
-    if cx.txn.catalog().snapshot().schema(SAGA_SCHEMA).is_none() {
-        return Err(missing(name));
+/// The saga of that name; 42501 without EXECUTE on it.
+fn executable(name: &str, caller: &SessionInfo, cx: &ExecContext<'_>) -> Result<SagaDescriptor> {
+    let catalog = cx.txn.catalog().snapshot();
+    if !is_upgraded(catalog) {
+        // Such sagas are only rows, and open to every role.
+        return Ok(SagaDescriptor { name: name.to_owned(), ..Default::default() });
     }
-    let select = "SELECT id FROM pg_saga.definition WHERE name = $1 AND is_current";
-    let row = ask(select, &[text(Some(name))], cx).await?.rows.pop().ok_or_else(|| missing(name))?;
+    let saga = Names { catalog, session: caller }.find_saga(name)?;
+    Object::saga(saga).require(catalog, caller.role, Privileges::EXECUTE, &saga.name)?;
+    Ok(saga.clone())
+}
+
+/// The version of a saga's definition that starts now.
+pub(super) async fn current(
+    saga: &SagaDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<(i64, Arc<Definition>)> {
+    let key = [text(Some(&saga.name)), oid(saga.scope)];
+    let row =
+        ask(Statements::of(cx).current, &key, cx).await?.rows.pop().ok_or_else(|| no_saga(&saga.name))?;
     let id = Fields::of(row).required_number()?;
     Ok((id, definition(id, cx).await?))
 }
@@ -106,27 +155,27 @@ async fn start(
 ) -> Result<Datum> {
     let name = required_text(name, "the name of a saga")?;
     let key = if let Datum::Text(key) = key { Some(key) } else { None };
-    let (id, definition) = current(&name, cx).await?;
+    let saga = executable(&name, caller, cx)?;
+    let (id, definition) = current(&saga, cx).await?;
     let args = Values::new(caller, cx.txn.catalog().snapshot()).arguments(&definition, args)?;
     let now = now();
     let deadline = definition.deadline.and_then(|after| i64::try_from(after.as_micros()).ok());
     let row = [
         int8(Some(id)),
-        text(Some(&name)),
+        text(Some(&saga.name)),
         text(key.as_ref()),
         text(Some(args)),
-        (Oid::OID, Datum::Oid(caller.role)),
+        oid(caller.role),
         moment(Some(now)),
         moment(deadline.map(|after| now.saturating_add(after))),
+        oid(saga.scope),
+        text(Some(schema_name(cx.txn.catalog().snapshot(), saga.schema))),
     ];
-    let insert = "INSERT INTO pg_saga.saga
-            (definition, name, idempotency_key, args, role, state, next_run, deadline, started)
-        VALUES ($1, $2, $3, $4::jsonb, $5, 'running', $6, $7, $6)
-        ON CONFLICT (name, idempotency_key) DO NOTHING RETURNING id";
-    let mut rows = ask(insert, &row, cx).await?.rows;
+    let statements = Statements::of(cx);
+    let mut rows = ask(statements.start, &row, cx).await?.rows;
     if rows.is_empty() {
-        let select = "SELECT id FROM pg_saga.saga WHERE name = $1 AND idempotency_key = $2";
-        rows = ask(select, &[text(Some(&name)), text(key.as_ref())], cx).await?.rows;
+        let key = [text(Some(&saga.name)), text(key.as_ref()), oid(saga.scope), oid(caller.role)];
+        rows = ask(statements.started, &key, cx).await?.rows;
     } else {
         caller.effects.ask(Effect::Sagas);
     }
@@ -134,7 +183,9 @@ async fn start(
         // Its transaction committed after the snapshot of this one was taken.
         SqlError::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
     })?;
-    Ok(Datum::Int8(Fields::of(row).required_number()?))
+    let mut row = Fields::of(row);
+    let (id, role) = (row.required_number()?, Oid(row.required_number()?));
+    if role == caller.role { Ok(Datum::Int8(id)) } else { Err(upgrade::key_of_other_role()) }
 }
 
 /// `saga_lock`: until the saga ends no other gets the key. Who meets it is tried again later.

@@ -1,8 +1,9 @@
-//! Where sagas are: ordinary tables in the schema `pg_saga` of their database, made by the first CREATE SAGA in it.
+//! Where sagas are: tables in the schema `pg_saga` of their database, made by the first CREATE SAGA in it.
+//! Only superusers can change them (`privilege::Object::reserved`).
 //!
 //! | table | a row is |
 //! |---|---|
-//! | `definition` | one version of a saga's definition; sagas under way keep theirs |
+//! | `definition` | one version of a saga's definition; sagas under way keep theirs. `scope`: see `SagaDescriptor`. `owner`: who wrote the version |
 //! | `saga` | a saga that was started. `owner`: the node that drives it, by its start. `next_run`: when somebody is to take it up, if nobody does. `revision` changes when a person steps in |
 //! | `step` | a step, or its compensation, that has begun: the log |
 //! | `lock` | a key that a saga has locked |
@@ -16,18 +17,31 @@
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::{Answered, ExecContext, run_inner};
-use crate::info::SessionInfo;
 use crate::parse::Piece;
 use crate::plan::Plans;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, ddl};
-use std::sync::Arc;
 
 /// The access method of the tables that say `USING queue` below: their rows change with every step, or come and go. Tables
 /// that a database has stay as they are.
 const QUEUE_METHOD: &str = "btree";
 
-const TABLES: [&str; 13] = [
+/// A barrier, as `saga_steps` is: an error in a condition of the reader would quote a row of another role.
+pub(super) const VISIBLE_SAGAS_VIEW: &str = "CREATE VIEW pg_saga.visible_sagas WITH (security_barrier = true) AS
+    SELECT s.id, s.name, d.version, s.state, s.idempotency_key, s.role, s.next_run, s.deadline, s.started, s.ended,
+        s.schemaname
+    FROM pg_saga.saga s JOIN pg_saga.definition d ON d.id = s.definition
+    WHERE pg_has_role(s.role, 'MEMBER')";
+
+/// `error` is outside the barrier, so that only the queries that read it compute it.
+pub(super) const SAGAS_VIEW: &str = "CREATE OR REPLACE VIEW pg_saga.sagas WITH (security_barrier = false) AS
+    SELECT s.id, s.name, s.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
+        (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
+            ORDER BY t.began DESC LIMIT 1) AS error,
+        s.next_run, s.deadline, s.started, s.ended, s.schemaname
+    FROM pg_saga.visible_sagas s";
+
+const TABLES: [&str; 14] = [
     "CREATE TABLE pg_saga.definition (
         id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
         name text NOT NULL,
@@ -37,7 +51,8 @@ const TABLES: [&str; 13] = [
         types text NOT NULL,
         is_current boolean NOT NULL,
         created timestamptz NOT NULL DEFAULT now(),
-        UNIQUE (name, version)) USING heap",
+        scope oid NOT NULL DEFAULT 0,
+        UNIQUE (name, scope, version)) USING heap",
     "CREATE TABLE pg_saga.saga (
         id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
         definition bigint NOT NULL,
@@ -54,7 +69,9 @@ const TABLES: [&str; 13] = [
         deadline timestamptz,
         started timestamptz NOT NULL,
         ended timestamptz,
-        UNIQUE (name, idempotency_key)) USING queue",
+        scope oid NOT NULL DEFAULT 0,
+        schemaname text NOT NULL DEFAULT 'pg_saga',
+        UNIQUE (name, idempotency_key, scope, role)) USING queue",
     "CREATE INDEX saga_next_run ON pg_saga.saga (next_run)",
     "CREATE INDEX saga_state ON pg_saga.saga (state)",
     "CREATE TABLE pg_saga.step (
@@ -80,14 +97,9 @@ const TABLES: [&str; 13] = [
         role text NOT NULL,
         action text NOT NULL,
         reason text NOT NULL) USING heap",
-    "CREATE VIEW pg_saga.sagas AS
-        SELECT s.id, s.name, d.version, s.state, s.idempotency_key, pg_get_userbyid(s.role) AS started_by,
-            (SELECT t.error FROM pg_saga.step t WHERE t.saga = s.id AND t.error IS NOT NULL
-                ORDER BY t.began DESC LIMIT 1) AS error,
-            s.next_run, s.deadline, s.started, s.ended
-        FROM pg_saga.saga s JOIN pg_saga.definition d ON d.id = s.definition
-        WHERE pg_has_role(s.role, 'MEMBER')",
-    "CREATE VIEW pg_saga.saga_steps AS
+    VISIBLE_SAGAS_VIEW,
+    SAGAS_VIEW,
+    "CREATE VIEW pg_saga.saga_steps WITH (security_barrier = true) AS
         SELECT t.saga, t.step, t.name, t.compensates, t.state, t.attempts, t.error, t.next_run, t.began, t.ended
         FROM pg_saga.step t JOIN pg_saga.saga s ON s.id = t.saga
         WHERE pg_has_role(s.role, 'MEMBER')",
@@ -106,22 +118,17 @@ pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
         SqlState::DUPLICATE_SCHEMA => SqlError::schema_changed(),
         _ => error,
     })?;
+    define_all(&TABLES, cx).await
+}
+
+/// Runs statements that create or alter the tables.
+pub(super) async fn define_all(statements: &[&str], cx: &mut ExecContext<'_>) -> Result<()> {
     let plans = Plans::default();
-    for text in TABLES {
+    for text in statements {
         let text = text.replace("USING queue", &format!("USING {QUEUE_METHOD}"));
         run_inner(&plans, &Piece::from(&*text), ParamTypes::default(), vec![], cx).await?;
     }
     Ok(())
-}
-
-/// The session with the rights of the server itself: nobody else may touch the tables.
-pub(crate) fn as_server(info: &SessionInfo) -> Arc<SessionInfo> {
-    Arc::new(SessionInfo {
-        role: Oid::BOOTSTRAP_ROLE,
-        superuser: true,
-        search_path: Arc::from([]),
-        ..SessionInfo::clone(info)
-    })
 }
 
 /// Runs a statement on the tables. `cx` has the rights for it.
@@ -146,6 +153,10 @@ pub(super) fn int4(value: impl TryInto<i32>) -> (Oid, Datum) {
 
 pub(super) fn moment(value: Option<i64>) -> (Oid, Datum) {
     (Oid::TIMESTAMPTZ, value.map_or(Datum::Null, Datum::Timestamp))
+}
+
+pub(super) fn oid(value: Oid) -> (Oid, Datum) {
+    (Oid::OID, Datum::Oid(value))
 }
 
 pub(super) fn boolean(value: bool) -> (Oid, Datum) {

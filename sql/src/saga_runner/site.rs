@@ -11,7 +11,6 @@ use crate::saga::definition::{Definition, Statement};
 use crate::saga::drive::{Lost, Place, Report, Trouble};
 use crate::saga::log::{self, Claim, Line, Record, Steps};
 use crate::saga::machine::{Direction, Entry, Failure, Kind, Log, Moment, State, Task};
-use crate::saga::store::as_server;
 use crate::saga::values::{Answer, Values};
 use crate::types::now;
 use crate::words::Privileges;
@@ -145,7 +144,7 @@ impl Site {
     /// What happens in one transaction. `None`: the saga is not ours any more.
     async fn body(&self, write: &Write<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Option<Answer>>> {
         let Write { task, entry, began, work, then } = write;
-        let (task, entry, began, server) = (*task, *entry, *began, as_server(cx.info));
+        let (task, entry, began, server) = (*task, *entry, *began, cx.info.as_server());
         if !log::hold(&self.claim, &mut cx.with_info(&server)).await? {
             return Ok(None);
         }

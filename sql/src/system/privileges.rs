@@ -43,6 +43,8 @@ pub(super) const TABLE: Table = &[
     ("has_function_privilege_name", function),
     ("has_function_privilege_name_id", function),
     ("has_function_privilege_name_name", function),
+    ("has_saga_privilege_name", saga),
+    ("has_saga_privilege_name_name", saga),
     ("has_schema_privilege_id", schema),
     ("has_schema_privilege_id_id", schema),
     ("has_schema_privilege_id_name", schema),
@@ -126,7 +128,7 @@ fn object_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> Option<Object<'a>> {
     if let Some(descriptor) = cx.catalog.get(relation) {
         return match &**descriptor {
             Descriptor::Index(i) => {
-                Some(Object { kind: ObjectKind::Table, owner: cx.catalog.table(i.table)?.owner, acl: None })
+                Some(Object::new(ObjectKind::Table, cx.catalog.table(i.table)?.owner, None))
             }
             other => Object::of(other),
         };
@@ -192,8 +194,7 @@ fn sequence(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let wanted = wanted(ObjectKind::Sequence, rest.get(1))?;
     match cx.catalog.sequence(relation) {
         Some(sequence) => {
-            let (kind, acl) = (ObjectKind::Sequence, sequence.acl.as_deref());
-            let object = Object { kind, owner: sequence.owner, acl };
+            let object = Object::sequence(sequence);
             Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
         }
         None => {
@@ -202,6 +203,13 @@ fn sequence(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
             Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a sequence")))
         }
     }
+}
+
+fn saga(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let Datum::Text(name) = &rest[0] else { return Err(wrong("saga")) };
+    let object = Object::saga(cx.names().find_saga(name)?);
+    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted(ObjectKind::Saga, rest.get(1))?)))
 }
 
 fn schema(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -232,7 +240,7 @@ fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     };
     let wanted = wanted(ObjectKind::Database, rest.get(1))?;
     let (kind, acl) = (ObjectKind::Database, database.acl.as_deref());
-    Ok(Datum::Bool(allowed(cx.catalog, role, &Object { kind, owner: database.owner, acl }, &wanted)))
+    Ok(Datum::Bool(allowed(cx.catalog, role, &Object::new(kind, database.owner, acl), &wanted)))
 }
 
 /// Most built-in functions are open to everyone.

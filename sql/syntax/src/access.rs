@@ -282,6 +282,7 @@ fn kinds(c: &mut Cursor<'_>) -> Result<ObjectKind> {
         Some("tables") => ObjectKind::Table,
         Some("sequences") => ObjectKind::Sequence,
         Some("functions" | "routines" | "procedures") => ObjectKind::Function,
+        Some("sagas") => ObjectKind::Saga,
         Some("types") => ObjectKind::Type,
         Some("schemas") => ObjectKind::Schema,
         _ => return Err(c.error()),
@@ -313,6 +314,7 @@ fn targets(c: &mut Cursor<'_>) -> Result<Targets> {
             let kind = routine_kind(c).ok_or_else(|| c.error())?;
             return Ok(Targets::Routines { kind, routines: c.list(routine_name)? });
         }
+        (Some("saga"), _) => ObjectKind::Saga,
         (Some("language"), _) => ObjectKind::Language,
         (Some("tablespace"), _) => ObjectKind::Tablespace,
         (Some("type" | "domain"), _) => ObjectKind::Type,

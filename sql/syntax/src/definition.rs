@@ -170,10 +170,6 @@ pub enum Definition {
         if_exists: bool,
     },
     CreateSaga(CreateSaga),
-    DropSaga {
-        name: String,
-        if_exists: bool,
-    },
     /// By its number, as it is written.
     LargeObject {
         number: String,
@@ -225,6 +221,7 @@ pub enum ObjectKind {
     Function,
     Extension,
     Collation,
+    Saga,
 }
 
 impl ObjectKind {
@@ -244,6 +241,7 @@ impl ObjectKind {
             ObjectKind::Function => "FUNCTION",
             ObjectKind::Extension => "EXTENSION",
             ObjectKind::Collation => "COLLATION",
+            ObjectKind::Saga => "SAGA",
         }
     }
 
@@ -262,6 +260,7 @@ impl ObjectKind {
             ObjectKind::Function => "function",
             ObjectKind::Extension => "extension",
             ObjectKind::Collation => "collation",
+            ObjectKind::Saga => "saga",
         }
     }
 }
@@ -529,7 +528,8 @@ pub(super) fn definition(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 14] = [
+    const WORDS: [(&[&str], ObjectKind); 15] = [
+        (&["saga"], ObjectKind::Saga),
         (&["collation"], ObjectKind::Collation),
         (&["table"], ObjectKind::Table),
         (&["view"], ObjectKind::View),
@@ -562,9 +562,6 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     }
     if let Some(dropped) = cast::drop(c)? {
         return Ok(Some(dropped));
-    }
-    if c.take(&["saga"]) {
-        return saga::drop(c).map(Some);
     }
     let Some(kind) = kind(c) else { return function::drop(c) };
     let concurrently = kind == ObjectKind::Index && c.take(&["concurrently"]);

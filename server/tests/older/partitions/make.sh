@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# make.sh BINARY: objects.sql as a build of version 0.1 stores it, in kept.tar.gz: `data`, its directory, and `backups`.
+# make.sh BINARY [FOLDER]: objects.sql as a build of version 0.1 stores it, in kept.tar.gz: `data`, its directory, and `backups`.
 # What that build answers to questions.sql goes to `answers`. See tests/older/partitions.rs.
+# FOLDER has these files; the default is the folder of this script.
 set -eu
-here=$(cd "$(dirname "$0")" && pwd) binary=$1
+here=$(cd "${2:-$(dirname "$0")}" && pwd) binary=$1
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)
 trap 'kill -9 $server 2>/dev/null || true; rm -rf "$place"' EXIT
 ask() { psql -h 127.0.0.1 -p "$port" -U postgres -Xq -v ON_ERROR_STOP=1 "$@"; }
@@ -29,5 +30,6 @@ for segment in log/*.log; do
 done
 tar --sort=name --owner=0 --group=0 --mtime=@0 -C .. -cf - . | gzip -9n > "$here/kept.tar.gz"
 
+[ -e "$here/questions.sql" ] || exit 0
 start
 ask -v ON_ERROR_STOP=0 -Ate -v VERBOSITY=sqlstate < "$here/questions.sql" > "$here/answers" 2>&1

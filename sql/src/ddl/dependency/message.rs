@@ -36,6 +36,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
                 format!("function {}({types})", function_shown(names, function))
             }
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
+            Some(Descriptor::Saga(saga)) => format!("saga {}", names.saga_qualified(saga)),
             Some(Descriptor::Collation(_)) => {
                 format!("collation {}", names.collation_shown(oid).unwrap_or_default())
             }
@@ -110,6 +111,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Type(_) | Descriptor::Composite(_) => "type",
         Descriptor::Schema(_) => "schema",
         Descriptor::Function(_) => "function",
+        Descriptor::Saga(_) => "saga",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",
         Descriptor::Role(_) => "role",

@@ -80,7 +80,11 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
                 c.expect(&["refresh", "version"])?;
                 vec![AlterAction::Update(None)]
             }
-            ObjectKind::Schema | ObjectKind::Role | ObjectKind::Function | ObjectKind::Extension => {
+            ObjectKind::Schema
+            | ObjectKind::Role
+            | ObjectKind::Function
+            | ObjectKind::Extension
+            | ObjectKind::Saga => {
                 return Err(c.error());
             }
         },

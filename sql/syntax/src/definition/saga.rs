@@ -1,10 +1,11 @@
-//! CREATE, DROP and EXPLAIN SAGA.
+//! CREATE and EXPLAIN SAGA.
 
 use super::Definition;
 use crate::cursor::Cursor;
 use crate::lexer::{end_of, offset_of};
 use crate::session::isolation;
 use crate::{Body, Isolation};
+use sql_types::quote::{quote_identifier, quote_literal};
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Datum, Io, TypeRef};
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -17,6 +18,8 @@ const CALL: &str = "http_post";
 
 #[derive(Clone, Debug)]
 pub struct CreateSaga {
+    /// What stands before the name: its schema, and perhaps its database.
+    pub qualifiers: Vec<String>,
     pub name: String,
     pub or_replace: bool,
     pub params: Vec<(String, DataType)>,
@@ -27,6 +30,8 @@ pub struct CreateSaga {
     pub stages: Vec<Vec<SagaStep>>,
     /// The whole statement.
     pub source: String,
+    /// The statement after the name, up to its last parenthesis.
+    pub body: String,
 }
 
 #[derive(Clone, Debug)]
@@ -56,7 +61,9 @@ pub struct Retry {
 /// What follows CREATE [OR REPLACE] SAGA.
 pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition> {
     let start = c.tokens.first().and_then(|token| offset_of(token.span)).unwrap_or(0);
-    let name = c.name()?;
+    let mut qualifiers = c.qualified()?;
+    let name = qualifiers.pop().unwrap_or_default();
+    let body_start = c.offset();
     let params = match c.peek() {
         Some(Token::LParen) => {
             c.items_in_parentheses(|c| Ok((c.name()?, c.part(|parser| parser.parse_data_type())?)))?
@@ -72,22 +79,31 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition>
     let deadline = if c.take(&["deadline"]) { Some(duration(c)?) } else { None };
     c.expect(&["as"])?;
     let stages = c.items_in_parentheses(stage)?;
+    let body_end = c.tokens.get(c.at - 1).and_then(|token| end_of(token.span)).unwrap_or(c.end);
+    let body = c.text[body_start..body_end].to_owned();
     let source = c.text[start..c.end].trim_end().to_owned();
-    Ok(Definition::CreateSaga(CreateSaga { name, or_replace, params, isolation, deadline, stages, source }))
-}
-
-/// What follows DROP SAGA.
-pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Definition> {
-    let if_exists = c.take(&["if", "exists"]);
-    Ok(Definition::DropSaga { name: c.name()?, if_exists })
+    Ok(Definition::CreateSaga(CreateSaga {
+        qualifiers,
+        name,
+        or_replace,
+        params,
+        isolation,
+        deadline,
+        stages,
+        source,
+        body,
+    }))
 }
 
 /// `EXPLAIN SAGA name`: a query of its plan.
 pub(crate) fn explain(c: &mut Cursor<'_>) -> Result<Body> {
     c.expect(&["explain", "saga"])?;
-    let name = c.name()?.replace('\'', "''");
+    let name = quote_literal(&match &c.qualified()?[..] {
+        [name] => name.clone(),
+        parts => parts.iter().map(|part| quote_identifier(part)).collect::<Vec<_>>().join("."),
+    });
     c.finish()?;
-    let text = format!("SELECT regexp_split_to_table(saga_plan('{name}'), '\\n') AS \"QUERY PLAN\"");
+    let text = format!("SELECT regexp_split_to_table(saga_plan({name}), '\\n') AS \"QUERY PLAN\"");
     let statement = crate::parse(&text)?.pop();
     statement
         .map(|statement| statement.body)

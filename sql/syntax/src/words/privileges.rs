@@ -121,6 +121,7 @@ pub enum ObjectKind {
     Type,
     Tablespace,
     LargeObject,
+    Saga,
 }
 
 impl ObjectKind {
@@ -132,7 +133,7 @@ impl ObjectKind {
             ObjectKind::Column => return Privileges::COLUMN,
             ObjectKind::Schema => "UC",
             ObjectKind::Database => "CTc",
-            ObjectKind::Function => "X",
+            ObjectKind::Function | ObjectKind::Saga => "X",
             ObjectKind::Language | ObjectKind::Type => "U",
             ObjectKind::Tablespace => "C",
             ObjectKind::LargeObject => "rw",
@@ -143,7 +144,7 @@ impl ObjectKind {
     pub fn public(self) -> Privileges {
         match self {
             ObjectKind::Database => Privileges::TEMPORARY.with(Privileges::CONNECT),
-            ObjectKind::Function => Privileges::EXECUTE,
+            ObjectKind::Function | ObjectKind::Saga => Privileges::EXECUTE,
             ObjectKind::Language | ObjectKind::Type => Privileges::USAGE,
             _ => Privileges::NONE,
         }
@@ -163,6 +164,7 @@ impl ObjectKind {
             ObjectKind::Type => "type",
             ObjectKind::Tablespace => "tablespace",
             ObjectKind::LargeObject => "large object",
+            ObjectKind::Saga => "saga",
         }
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct LargeObject {
 
 impl LargeObject {
     pub(crate) fn as_object(&self) -> Object<'_> {
-        Object { kind: ObjectKind::LargeObject, owner: self.owner, acl: self.acl.as_deref() }
+        Object::new(ObjectKind::LargeObject, self.owner, self.acl.as_deref())
     }
 
     pub(crate) fn encode(&self) -> Result<Vec<u8>> {

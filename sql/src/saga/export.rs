@@ -1,0 +1,94 @@
+//! `saga_export`: definitions as an SQL script. `pg_dump` knows no sagas.
+
+use super::definition::Definition;
+use super::functions::current;
+use crate::bind::Names;
+use crate::catalog::sagas::is_upgraded;
+use crate::catalog::{AclItem, SagaDescriptor};
+use crate::exec::access::ExecContext;
+use crate::info::SessionInfo;
+use crate::privilege::member::{READ_ALL_DATA, has_rights_of};
+use crate::quote::{quote_identifier, quote_literal};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// The script for one saga, or for all if `name` is null. Steps may hold secrets: 42501 unless the caller owns every one
+/// of them or may read all data.
+pub(super) async fn script(name: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Result<String> {
+    let catalog = cx.txn.catalog().shared().clone();
+    if !is_upgraded(&catalog) {
+        let message = "sagas cannot be exported until the upgrade of this database is complete";
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+    }
+    let names = Names { catalog: &catalog, session: caller };
+    let mut sagas = match &name {
+        Datum::Text(name) => vec![names.find_saga(name)?],
+        _ => catalog.sagas().collect(),
+    };
+    sagas.sort_by_cached_key(|saga| names.saga_qualified(saga));
+    // One transaction, so that no saga is ever visible without its privileges.
+    let mut statements = vec!["BEGIN".to_owned()];
+    for saga in sagas {
+        if ![saga.owner, READ_ALL_DATA].iter().any(|role| has_rights_of(&catalog, caller.role, *role)) {
+            let message = format!("must be owner of saga {}", saga.name);
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        let (_, definition) = current(saga, cx).await?;
+        statements.extend(statements_of(&names, saga, &definition)?);
+    }
+    Ok(statements.join(";\n") + ";\nCOMMIT;")
+}
+
+fn statements_of(names: &Names<'_>, saga: &SagaDescriptor, definition: &Definition) -> Result<Vec<String>> {
+    let (name, owner) = (names.saga_qualified(saga), role(names, saga.owner)?);
+    let path: Vec<_> = definition.types.schemas.iter().map(|schema| quote_identifier(schema)).collect();
+    let path = if path.is_empty() { "''".to_owned() } else { path.join(", ") };
+    let mut statements = vec![
+        format!("SET LOCAL search_path = {path}"),
+        format!("CREATE SAGA {name} {}", definition.body),
+        format!("ALTER SAGA {name} OWNER TO {owner}"),
+    ];
+    statements
+        .extend(saga.comment.iter().map(|text| format!("COMMENT ON SAGA {name} IS {}", quote_literal(text))));
+    let Some(acl) = &saga.acl else { return Ok(statements) };
+    statements.push(format!("REVOKE ALL ON SAGA {name} FROM PUBLIC, {owner}"));
+    for item in in_grant_order(acl, saga.owner) {
+        let option = if item.grant_options.is_empty() { "" } else { " WITH GRANT OPTION" };
+        let grant = format!("GRANT EXECUTE ON SAGA {name} TO {}{option}", role(names, item.grantee)?);
+        if item.grantor == saga.owner {
+            statements.push(grant);
+        } else {
+            statements.extend([
+                format!("SET LOCAL ROLE {}", role(names, item.grantor)?),
+                grant,
+                "SET LOCAL ROLE NONE".to_owned(),
+            ]);
+        }
+    }
+    Ok(statements)
+}
+
+/// Each item comes after one that gives its grantor the grant option.
+fn in_grant_order(acl: &[AclItem], owner: Oid) -> Vec<&AclItem> {
+    let (mut ordered, mut rest): (Vec<_>, Vec<_>) = acl.iter().partition(|item| item.grantor == owner);
+    let mut at = 0;
+    while let Some(given) = ordered.get(at).copied() {
+        ordered.extend(
+            rest.extract_if(.., |item| item.grantor == given.grantee && !given.grant_options.is_empty()),
+        );
+        at += 1;
+    }
+    // These grantors have the option through a role.
+    ordered.extend(rest);
+    ordered
+}
+
+fn role(names: &Names<'_>, role: Oid) -> Result<String> {
+    if role == Oid::NONE {
+        return Ok("PUBLIC".to_owned());
+    }
+    names
+        .role(role)
+        .map(quote_identifier)
+        .ok_or_else(|| SqlError::internal(format!("role {role} of a saga does not exist")))
+}
