@@ -1,6 +1,11 @@
 # Every node holds all data. Three survive the loss of one, five the loss of two; one or two survive none.
 # Decommission a node before you lower this number (k8s/README.md).
 replicas: 3
+# An empty node looks for the cluster at this many pods, counted from pod 0. A change restarts all pods.
+joinPods: 3
+
+# Who replaces the pods after an upgrade. `job`: a Job, for which the chart creates a Role. `manual`: you do (k8s/README.md).
+rollout: job
 
 # What docker/Dockerfile builds.
 image:

@@ -14,13 +14,16 @@ class Cluster:
         """`tls` are libpq's variables that say how a node's certificate is judged."""
         self.nodes = list(nodes)
         self.rows = 0
-        # The founder last: Kubernetes and Docker promise no order.
-        for node in reversed(nodes):
-            node.start()
-        for node in nodes:
-            node.wait_for_probes()
+        self.start_all()
         self.env = tls | {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": password}
         self.psql(nodes[-1], "CREATE TABLE numbers (n int PRIMARY KEY)")
+
+    def start_all(self) -> None:
+        # The founder last: Kubernetes and Docker promise no order.
+        for node in reversed(self.nodes):
+            node.start()
+        for node in self.nodes:
+            node.wait_for_probes()
 
     def psql(self, node: Node, sql: str, **env: str) -> str:
         where = {"PGHOSTADDR": node.address, "PGPORT": str(node.container.sql_port)}

@@ -1,10 +1,11 @@
 """Tests the Helm chart, the compose files and monitoring/ without Kubernetes or Docker: main.py PATH-OF-PHANTOMDB [TEST ...]
 
 chart.py and compose.py read containers from the deployments, local.py runs them as processes, cluster.py uses them.
-monitoring.py asks promtool.
+rollout.py runs the Job of an upgrade, monitoring.py asks promtool.
 """
 
 import secrets
+import shutil
 import sys
 import tempfile
 import time
@@ -14,6 +15,7 @@ from pathlib import Path
 import chart
 import compose
 import monitoring
+import rollout
 from cluster import Cluster, metrics
 from local import Failure, check, deployed, run
 
@@ -22,6 +24,7 @@ PASSWORD = secrets.token_hex(16)
 # Every value that changes what is rendered.
 CUSTOM: chart.Object = {
     "replicas": 4,
+    "rollout": "manual",
     "image": {"repository": "registry.example/phantomdb", "tag": "1", "pullSecrets": ["registry"]},
     "joinToken": {"existingSecret": "own"},
     "password": {"existingSecret": "login"},
@@ -42,6 +45,8 @@ REFUSED: list[chart.Object] = [
     {"replicas": 0},
     {"replicas": "three"},
     {"replica": 3},
+    {"rollout": "never"},
+    {"joinPods": 1},
     {"tls": {"secret": "certificate"}},
     {"storage": {"size": "20GB"}},
     {"service": {"port": 70000}},
@@ -52,7 +57,7 @@ REFUSED: list[chart.Object] = [
 
 
 def chart_values(_binary: str) -> None:
-    for values in ({}, CUSTOM, {"password": None}):
+    for values in ({}, CUSTOM, {"password": None, "rollout": None, "joinPods": None}):
         chart.helm("lint", "--strict", values=values)
     for values in REFUSED:
         try:
@@ -72,9 +77,34 @@ def chart_defaults(binary: str) -> None:
         cluster.refuses_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()
-        # An upgrade, in the order of a StatefulSet.
+        # An upgrade, in the order of the rollout Job.
         for node in reversed(nodes):
             cluster.restart(node)
+        for node in nodes:
+            node.kill()
+        cluster.start_all()
+        cluster.write_and_read()
+
+
+def chart_rollout(_binary: str) -> None:
+    rollout.check_order()
+
+
+def chart_lost_majority(binary: str) -> None:
+    """The README's steps, with a survivor that is not among the first three pods."""
+    objects = chart.render({"replicas": 4, "joinPods": 4})
+    with deployed(binary, chart.containers(objects, {})) as nodes:
+        cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
+        cluster.write_and_read()
+        *lost, survivor = nodes
+        survivor.wait("it had all commits", lambda: cluster.status()[survivor.address]["lag"] == 0)
+        survivor.stop()
+        for node in lost:
+            node.kill()
+            shutil.rmtree(node.translate(node.container.option("data-dir")))
+        survivor.execute("recover", "--accept-data-loss")
+        cluster.start_all()
+        cluster.write_and_read()
 
 
 def chart_custom(binary: str) -> None:
@@ -139,7 +169,17 @@ def monitoring_files(_binary: str) -> None:
     monitoring.check_dashboard()
 
 
-TESTS = [chart_values, chart_defaults, chart_custom, chart_one_node, compose_one_node, compose_cluster, monitoring_files]
+TESTS = [
+    chart_values,
+    chart_defaults,
+    chart_rollout,
+    chart_lost_majority,
+    chart_custom,
+    chart_one_node,
+    compose_one_node,
+    compose_cluster,
+    monitoring_files,
+]
 
 
 def main(binary: str, *chosen: str) -> int:

@@ -20,9 +20,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "phantomdb.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{/* The first three pods only: the list is part of every pod, and more replicas must not restart those that run. */}}
+{{/* The first pods only: the list is part of every pod, and more replicas must not restart those that run. */}}
 {{- define "phantomdb.join" -}}
-{{- range $index := until (min .Values.replicas 3 | int) -}}
+{{- range $index := until (min .Values.replicas (.Values.joinPods | default 3) | int) -}}
 {{ if $index }},{{ end }}{{ include "phantomdb.name" $ }}-{{ $index }}.{{ include "phantomdb.domain" $ }}:7432
 {{- end -}}
 {{- end -}}
@@ -34,4 +34,41 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{/* `helm upgrade --reuse-values` of a release from before this value does not have it. */}}
 {{- define "phantomdb.passwordSecret" -}}
 {{ (.Values.password).existingSecret | default (printf "%s-password" (include "phantomdb.name" .)) }}
+{{- end -}}
+
+{{/* What the nodes and the rollout Job have in common. */}}
+{{- define "phantomdb.podSettings" -}}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "phantomdb.containerSettings" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 {{- end -}}

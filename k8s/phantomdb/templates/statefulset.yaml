@@ -7,9 +7,14 @@ metadata:
 spec:
   serviceName: {{ include "phantomdb.name" . }}-nodes
   replicas: {{ .Values.replicas }}
-  # The first pod is not ready without the others, so they cannot wait for it. Upgrades still go pod by pod.
+  # The first pod is not ready without the others, so they cannot wait for it.
   podManagementPolicy: Parallel
-  # Time for a restarted node to catch up before an upgrade stops the next one.
+  # With Parallel, a RollingUpdate deletes a pod while one with a lower number is down. The Job in rollout.yaml does not.
+  updateStrategy:
+    type: OnDelete
+    # Removes the default that an installed release has, which Kubernetes refuses beside OnDelete.
+    rollingUpdate: null
+  # How long a restarted node has to stay ready before that Job stops the next one.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -27,13 +32,7 @@ spec:
       automountServiceAccountToken: false
       # The variables of a service named phantomdb would begin like the server's own options.
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "phantomdb.podSettings" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -58,27 +57,9 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "phantomdb.selector" . | nindent 14 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
       containers:
         - name: phantomdb
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "phantomdb.containerSettings" . | nindent 10 }}
           args:
             - start
             # Below the volume's root, which belongs to root and may hold lost+found.
@@ -139,10 +120,6 @@ spec:
           resources:
             {{- toYaml . | nindent 12 }}
           {{- end }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}

@@ -1,0 +1,74 @@
+{{- /* `helm upgrade --reuse-values` of a release from before this value does not have it. */}}
+{{- if ne (.Values.rollout | default "job") "manual" }}
+{{- $name := include "phantomdb.name" . }}
+# The Job that replaces the pods after an upgrade (files/rollout.sh), and its privileges.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}-rollout
+  labels:
+    {{- include "phantomdb.labels" . | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-rollout
+  labels:
+    {{- include "phantomdb.labels" . | nindent 4 }}
+{{- $pods := list }}
+{{- range until (int .Values.replicas) }}
+{{- $pods = append $pods (printf "%s-%d" $name .) }}
+{{- end }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]}
+  - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-rollout
+  labels:
+    {{- include "phantomdb.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-rollout}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-rollout, namespace: {{ quote .Release.Namespace }}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-rollout
+  labels:
+    {{- include "phantomdb.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: post-upgrade,post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  template:
+    metadata:
+      # Not the labels of the nodes, which the services and the PodDisruptionBudget select.
+      labels:
+        app.kubernetes.io/name: phantomdb-rollout
+        app.kubernetes.io/instance: {{ quote .Release.Name }}
+    spec:
+      serviceAccountName: {{ $name }}-rollout
+      restartPolicy: OnFailure
+      {{- include "phantomdb.podSettings" . | nindent 6 }}
+      containers:
+        - name: rollout
+          {{- include "phantomdb.containerSettings" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            # Kubernetes leaves each $(...) alone that names no variable.
+            - |
+              {{- .Files.Get "files/rollout.sh" | trim | nindent 14 }}
+          env:
+            - {name: API, value: "https://kubernetes.default.svc"}
+            - {name: ACCOUNT, value: /var/run/secrets/kubernetes.io/serviceaccount}
+            - {name: NAMESPACE, value: {{ quote .Release.Namespace }}}
+            - {name: STATEFULSET, value: {{ $name }}}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {cpu: 500m, memory: 64Mi}
+{{- end }}
