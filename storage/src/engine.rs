@@ -136,7 +136,7 @@ pub trait Engine: Send + Sync + 'static {
     /// version at or below `safe_point` may be still to come.
     fn set_btree_safe_point(&self, _safe_point: Ts) {}
     /// Gives back the disk space of a span that a batch has removed: at once where files hold nothing else, otherwise
-    /// when it is worth rewriting what lies beside it.
+    /// when it is worth rewriting what lies beside it. Snapshots from before that batch keep their rows, and delay this.
     fn reclaim(&self, space: Space, span: &Span) -> Result<()>;
     /// Rewrites the data of a span now: old versions go, and so does the space of removed keys.
     /// Blocks for as long as it takes to read and write the span.

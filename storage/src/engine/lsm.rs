@@ -211,13 +211,15 @@ impl Engine for LsmEngine {
     }
 
     fn checkpoint(&self) -> Result<()> {
+        // First, since the flush may need the room.
+        let reclaimed = self.reclaimer.retry_deferred();
         let files = self.staged.before_checkpoint();
         let flushed = self.store.flush();
         self.staged.after_checkpoint(files, flushed.is_ok())?;
         flushed?;
         // An idle cursor would hold on to the memtables that the flush has just replaced.
         self.shared.forget_cursors();
-        Ok(())
+        reclaimed
     }
 
     fn stage(&self, space: Space, fill: Fill<'_>) -> Result<Option<String>> {

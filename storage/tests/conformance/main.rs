@@ -7,6 +7,7 @@
 mod disk;
 mod files;
 mod operations;
+mod reclaim;
 mod subject;
 mod versions;
 

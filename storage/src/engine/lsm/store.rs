@@ -3,6 +3,7 @@
 //! Beside RocksDB's own files lies `FORMAT`: the line `phantomdb lsm <version>`. Family `meta` maps
 //! the range id (u64, big-endian) to `applied · term`, two little-endian u64.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -173,9 +174,41 @@ impl Store {
         Ok(of_family.filter_map(table).collect())
     }
 
-    /// Drops the files that lie inside a span, whatever they hold.
-    pub(super) fn drop_files(&self, space: Space, span: &Span) -> Result<()> {
-        let dropped = self.db.delete_file_in_range_cf(self.family(space.into()), &span.lo, &span.hi);
+    /// The sequence number of the last write.
+    pub(super) fn sequence(&self) -> u64 {
+        self.db.latest_sequence_number()
+    }
+
+    /// Whether a snapshot is open that does not show all writes up to `sequence`. The engine always holds one snapshot.
+    pub(super) fn has_snapshot_before(&self, sequence: u64) -> Result<bool> {
+        let oldest = self.db.property_int_value("rocksdb.oldest-snapshot-sequence");
+        Ok(oldest.map_err(|e| self.error("list snapshots", e))?.is_none_or(|oldest| oldest < sequence))
+    }
+
+    /// Whether the newest state has a key in `keys`.
+    pub(super) fn has_key_in(&self, space: Space, keys: &RangeInclusive<Vec<u8>>) -> Result<bool> {
+        let mut options = ReadOptions::default();
+        options.set_total_order_seek(true);
+        options.fill_cache(false);
+        options.set_iterate_upper_bound([keys.end(), &[0][..]].concat());
+        let mut iter = self.db.raw_iterator_cf_opt(self.family(space.into()), options);
+        iter.seek(keys.start());
+        iter.status().map_err(|e| self.error("read", e))?;
+        Ok(iter.valid())
+    }
+
+    /// From the first to the last key of the files that lie inside a span and touch neither of its bounds. The file with the
+    /// span's range tombstone does touch them, and has to outlive the keys that it hides in other files.
+    pub(super) fn inner_files(&self, space: Space, span: &Span) -> Result<Option<RangeInclusive<Vec<u8>>>> {
+        let inner =
+            self.files(space)?.into_iter().filter(|file| file.first > span.lo && span.contains(&file.last));
+        let bounds = inner.map(|file| (file.first, file.last)).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        Ok(bounds.map(|(first, last)| first..=last))
+    }
+
+    /// Drops the files that lie inside `keys`, whatever they hold, and also for open snapshots. Open iterators keep them.
+    pub(super) fn drop_files(&self, space: Space, keys: &RangeInclusive<Vec<u8>>) -> Result<()> {
+        let dropped = self.db.delete_file_in_range_cf(self.family(space.into()), keys.start(), keys.end());
         dropped.map_err(|e| self.error("drop files", e))
     }
 
