@@ -1,18 +1,19 @@
 //! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value. `cluster` has the
-//! part that a node needs to be one of several, `password` the first password.
+//! part that a node needs to be one of several, `password` the first password; `file` reads the file.
 
 mod cluster;
 mod defaults;
+mod file;
 mod password;
 
 pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
 pub use self::password::Password;
-use crate::machine;
+use crate::{machine, telemetry};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// How clients prove who they are.
@@ -133,40 +134,6 @@ pub struct Options {
     pub config: Option<PathBuf>,
 }
 
-/// Names the file may use, for the nearest one to a misspelt key.
-const KEYS: [&str; 30] = [
-    "data-dir",
-    "sql-addr",
-    "socket-dir",
-    "http-addr",
-    "rpc-addr",
-    "advertise-addr",
-    "join",
-    "locality",
-    "join-token",
-    "join-token-file",
-    "replace-after",
-    "memory",
-    "gc-ttl",
-    "btree-gc-ttl",
-    "range-size",
-    "saga-urls",
-    "max-connections",
-    "superuser-reserved-connections",
-    "authentication-timeout",
-    "password-file",
-    "password",
-    "insecure",
-    "insecure-anywhere",
-    "tls-cert",
-    "tls-key",
-    "tls-client-ca",
-    "hba-file",
-    "log-format",
-    "log",
-    "set",
-];
-
 /// As in PostgreSQL; fewer where there are not so many.
 const RESERVED_CONNECTIONS: usize = 3;
 
@@ -230,15 +197,15 @@ fn wrong<T>(message: impl Into<String>) -> Result<T, ConfigError> {
 impl Options {
     /// Reads the file, if there is one, and puts these options over it.
     pub fn load(self) -> Result<Config, ConfigError> {
-        let file = match &self.config {
-            None => Options::default(),
-            Some(path) => {
-                let text = std::fs::read_to_string(path)
-                    .map_err(|error| ConfigError(format!("cannot read {}: {error}", path.display())))?;
-                parse_file(&text).map_err(|error| ConfigError(format!("{}: {}", path.display(), error.0)))?
-            }
-        };
-        self.over(file).check()
+        let Some(path) = self.config.clone() else { return self.check() };
+        let text = std::fs::read_to_string(&path)
+            .map_err(|error| ConfigError(format!("cannot read {}: {error}", path.display())))?;
+        self.with_file(&path, &text)
+    }
+
+    fn with_file(self, path: &Path, text: &str) -> Result<Config, ConfigError> {
+        let file = file::ConfigFile { path, text };
+        self.clone().over(file.options()?).check().map_err(|error| file.locate(error, &self))
     }
 
     fn over(self, file: Options) -> Options {
@@ -314,6 +281,8 @@ impl Options {
         if reserved_connections >= max_connections {
             return wrong("superuser-reserved-connections must be less than max-connections");
         }
+        let log = self.log.unwrap_or_else(|| "info".to_owned());
+        telemetry::filter(&log)?;
         Ok(Config {
             data_dir: self.data_dir.unwrap_or_else(|| PathBuf::from("phantom-data")),
             sql_addr,
@@ -336,21 +305,10 @@ impl Options {
             tls_client_ca: self.tls_client_ca,
             hba_file: self.hba_file,
             log_format: self.log_format.unwrap_or_default(),
-            log: self.log.unwrap_or_else(|| "info".to_owned()),
+            log,
             defaults: defaults::checked(&self.set)?,
         })
     }
-}
-
-/// The file's options; an unknown key is refused with the nearest known one.
-fn parse_file(text: &str) -> Result<Options, ConfigError> {
-    let table: toml::Table =
-        text.parse().map_err(|e: toml::de::Error| ConfigError(e.message().to_owned()))?;
-    if let Some(unknown) = table.keys().find(|key| !KEYS.contains(&key.as_str())) {
-        let nearest = KEYS.iter().min_by_key(|key| strsim::damerau_levenshtein(key, unknown));
-        return wrong(format!("unknown key \"{unknown}\"; did you mean \"{}\"?", nearest.unwrap_or(&"")));
-    }
-    table.try_into().map_err(|e: toml::de::Error| ConfigError(e.message().to_owned()))
 }
 
 fn address(name: &str, text: &str) -> Result<SocketAddr, ConfigError> {
@@ -464,19 +422,13 @@ mod tests {
 
     #[test]
     fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
-        let file = parse_file("sql-addr = '127.0.0.1:7000'\nmemory = '1GiB'").unwrap();
+        let file = "sql-addr = '127.0.0.1:7000'\nmemory = '1GiB'";
         let flags = Options { memory: Some("2GiB".to_owned()), ..Options::default() };
-        let config = flags.over(file).check().unwrap();
+        let config = flags.with_file(Path::new("node.toml"), file).unwrap();
         assert_eq!(config.sql_addr.port(), 7000);
         assert_eq!(config.memory, 2 << 30);
         assert_eq!(config.http_addr.port(), 8080);
         assert_eq!(config.authentication, Authentication::Password);
-    }
-
-    #[test]
-    fn an_unknown_key_is_refused_with_the_nearest_name() {
-        let error = parse_file("sql-adr = 'x'").unwrap_err();
-        assert_eq!(error.0, "unknown key \"sql-adr\"; did you mean \"sql-addr\"?");
     }
 
     #[test]

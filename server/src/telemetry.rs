@@ -20,7 +20,7 @@ const LAST_LINES: Duration = Duration::from_secs(2);
 static REFILTER: OnceLock<Refilter> = OnceLock::new();
 static QUEUE: Queue = Queue::new();
 
-fn filter(text: &str) -> Result<EnvFilter, ConfigError> {
+pub(crate) fn filter(text: &str) -> Result<EnvFilter, ConfigError> {
     EnvFilter::try_new(text).map_err(|error| ConfigError(format!("log: {error}")))
 }
 

@@ -32,7 +32,8 @@ impl ClusterConfig {
             let others = [
                 ("locality", options.locality.is_some()),
                 ("replace-after", options.replace_after.is_some()),
-                ("join-token", options.join_token.is_some() || options.join_token_file.is_some()),
+                ("join-token", options.join_token.is_some()),
+                ("join-token-file", options.join_token_file.is_some()),
             ];
             return match others.into_iter().find(|(_, is_given)| *is_given) {
                 Some((name, _)) => {
@@ -87,14 +88,16 @@ pub(crate) fn security(
         (Some(_), Some(_)) => return wrong("join-token and join-token-file exclude each other"),
         (token, None) => token.map(str::to_owned),
         (None, Some(file)) => {
-            let unread = |error| ConfigError(format!("cannot read {}: {error}", file.display()));
+            let unread =
+                |error| ConfigError(format!("join-token-file: cannot read {}: {error}", file.display()));
             Some(std::fs::read_to_string(file).map_err(unread)?)
         }
     };
     match token.map(|token| token.trim_start_matches('\u{feff}').trim().to_owned()) {
         Some(_) if insecure => wrong("an insecure cluster has no join token: leave out one of the two"),
         Some(token) if token.len() < SHORTEST_TOKEN => {
-            wrong(format!("join-token: at least {SHORTEST_TOKEN} characters are needed"))
+            let key = if file.is_some() { "join-token-file" } else { "join-token" };
+            wrong(format!("{key}: at least {SHORTEST_TOKEN} characters are needed"))
         }
         None if insecure => Ok(Security::Insecure),
         token => Ok(Security::Token(token)),
@@ -127,11 +130,13 @@ fn replace_after(text: &str) -> Result<Duration, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::parse_file;
     use super::*;
 
     fn of(file: &str) -> Result<Option<ClusterConfig>, String> {
-        parse_file(file).and_then(Options::check).map(|config| config.cluster).map_err(|error| error.0)
+        Options::default()
+            .with_file(Path::new("node.toml"), file)
+            .map(|config| config.cluster)
+            .map_err(|error| error.0)
     }
 
     #[test]

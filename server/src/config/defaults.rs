@@ -8,7 +8,7 @@ pub(super) fn checked(pairs: &[String]) -> Result<Vec<(String, String)>, ConfigE
     pairs.iter().map(|pair| one(pair)).collect()
 }
 
-fn one(pair: &str) -> Result<(String, String), ConfigError> {
+pub(super) fn one(pair: &str) -> Result<(String, String), ConfigError> {
     let Some((name, value)) = pair.split_once('=').map(|(name, value)| (name.trim(), value.trim())) else {
         return wrong(format!("set: \"{pair}\" is not of the form name=value"));
     };

@@ -42,7 +42,7 @@ fn read(file: &Path) -> Result<String, ConfigError> {
     let mut bytes = Vec::new();
     File::open(file)
         .and_then(|opened| opened.take(LONGEST_FILE as u64 + 1).read_to_end(&mut bytes))
-        .map_err(|error| ConfigError(format!("cannot read {}: {error}", file.display())))?;
+        .map_err(|error| ConfigError(format!("password-file: cannot read {}: {error}", file.display())))?;
     if bytes.len() > LONGEST_FILE {
         return wrong(format!("password-file {} has more than {LONGEST_FILE} bytes", file.display()));
     }
