@@ -2,7 +2,7 @@
 //! `threads` of the network.
 //!
 //! The way of a connection: `listener` accepts if there is a place (`cluster::net::Gate`), `startup` negotiates TLS and reads the
-//! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`),
+//! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`),
 //! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
 //! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
@@ -37,6 +37,7 @@ mod line;
 mod listener;
 mod local;
 mod login;
+mod mock;
 mod moving;
 mod relay;
 mod row;
@@ -55,5 +56,6 @@ mod visit;
 pub(crate) use cancel::Cancels;
 pub(crate) use listener::{Listener, Shared, Welcome};
 pub(crate) use local::SocketFile;
+pub(crate) use mock::MockVerifiers;
 pub use threads::NetworkThreads;
 pub(crate) use trunk::Trunks;

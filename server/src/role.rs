@@ -3,10 +3,12 @@
 //! served. `view` is what SQL sees of the cluster.
 //!
 //! A leader that is to go, because it drains or its process ends, first lets its sessions come to rest and move, and then
-//! hands the lease over.
+//! hands the lease over (`drain`). `resumption` says which sessions the next leader takes.
 
+mod drain;
 mod following;
 mod leading;
+mod resumption;
 mod view;
 
 use crate::config::Config;
@@ -16,6 +18,7 @@ use cluster::{Leader, NodeId, Seat, Term};
 pub(crate) use following::Following;
 pub(crate) use leading::{DRAIN, Leading, until};
 use parking_lot::{Mutex, RwLock};
+pub(crate) use resumption::LeaseStart;
 use sql::shared::{Configured, Sessions};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -199,12 +202,9 @@ impl Role {
     /// Until the lease is over, or the process is to end.
     async fn serve(&self, leading: &Arc<Leading>, leader: &Leader) {
         while !leader.lease().is_over() {
-            leading.stay();
             self.open(leading);
             self.wait_for_reason_to_go(leading, leader).await;
-            if !leader.lease().is_over() && has_successor(leader) {
-                self.serving.send_replace(Serving::Soon);
-                leading.let_sessions_go().await;
+            if self.drain(leading, leader).await {
                 hand_over(leader).await;
             }
             if self.is_closing() {
@@ -215,6 +215,7 @@ impl Role {
 
     /// Lets clients in. A reload comes before this, or finds the node leading.
     fn open(&self, leading: &Arc<Leading>) {
+        leading.stay();
         let configured = self.configured.read();
         leading.configure(&configured);
         self.serving.send_replace(Serving::Here(leading.clone()));

@@ -88,9 +88,7 @@ async fn prove(
     let proved = match method {
         Method::Trust | Method::Cert => Ok(()),
         Method::Reject => Err(failed(method, origin, startup).into()),
-        Method::Scram | Method::Md5 => {
-            auth::password(visitor, shared, startup, login, &leading.mock_secret).await?
-        }
+        Method::Scram | Method::Md5 => auth::password(visitor, shared, startup, login, leading).await?,
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
             Err(Refusal::because(failed(method, origin, startup), "the system's user has another name"))

@@ -9,6 +9,7 @@ use super::socket::Socket;
 use super::startup::Startup;
 use super::visit::Visitor;
 use crate::access::Crowded;
+use crate::role::Leading;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
@@ -46,10 +47,9 @@ pub(super) async fn password(
     shared: &Shared,
     startup: &Startup,
     login: &Login,
-    mock_secret: &[u8],
+    leading: &Leading,
 ) -> io::Result<Result<(), Refusal>> {
-    let known = login.verifier().and_then(Verifier::parse);
-    let verifier = known.unwrap_or_else(|| Verifier::mock(mock_secret, &startup.user));
+    let verifier = super::mock::verifier(leading, &startup.user, login);
     Ok(scram(visitor, shared, startup, verifier).await?.map_err(|error| {
         let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
         Refusal { error, reason, rule: None }

@@ -48,7 +48,7 @@ pub(super) struct Connection {
     /// An error happened: messages up to Sync are ignored.
     skipping: bool,
     /// The connection ends once `out` has been sent.
-    ending: bool,
+    pub(super) ending: bool,
     /// Counts how often answers went out.
     pub(super) sent: u64,
     /// The statement that the next Sync commits, if it may run again.
@@ -157,6 +157,7 @@ impl Connection {
                 Err(error) => break Err(error),
             }
         };
+        self.revoke_if_ended_here();
         journal::left(&self.session, self.has_to_go());
         let Connection { mut socket, input, out, mut session, origin, .. } = self;
         let is_short = session.ends_soon();

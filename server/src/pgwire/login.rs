@@ -5,8 +5,8 @@ use super::connection::Connection;
 use super::line::Line;
 use super::listener::Shared;
 use super::startup::Startup;
-use super::tunnel::{Origin, Want, keepalive};
-use super::visit::{LAST_WORD, Visitor};
+use super::tunnel::{Origin, Want, keepalive, parse_image};
+use super::visit::{LAST_WORD, Visitor, terminated};
 use super::{admit, auth, encode, journal};
 use crate::access::Method;
 use crate::role::Leading;
@@ -109,12 +109,15 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
 
 /// Whatever keeps it from going on, the client has to connect again.
 fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, SqlError> {
-    let image =
-        serde_json::from_str(image).map_err(|_| SqlError::internal("its image is of another version"));
-    let session =
-        image.and_then(|image| Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image));
-    session.map_err(|error| {
+    let lost = |error: SqlError| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
             .with_detail(format!("The session cannot go on there: {error}."))
-    })
+    };
+    let (image, lease) =
+        parse_image(image).map_err(|_| lost(SqlError::internal("its image is of another version")))?;
+    let session =
+        Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image).map_err(lost)?;
+    // In this order: a session is revoked before its process id becomes free.
+    leading.resumption.check(image.pid(), lease).map_err(|why| terminated().with_detail(why))?;
+    Ok(session)
 }

@@ -56,9 +56,22 @@ impl Connection {
         }
         let version = self.session.image_version();
         if self.rest.told.replace(version) != Some(version) {
-            Aside::Image(self.session.image().as_ref().and_then(image_json)).put(&mut self.out);
+            Aside::Image(self.image()).put(&mut self.out);
         }
         Aside::Rest(self.input.taken()).put(&mut self.out);
+    }
+
+    fn image(&mut self) -> Option<String> {
+        image_json(&self.session.image()?, self.leading.resumption.start)
+    }
+
+    /// The session is over. Its relay may not hear of that, and would then try to resume it if it was resting.
+    pub(super) fn revoke_if_ended_here(&self) {
+        let handle = self.session.handle();
+        let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());
+        if self.socket.is_relayed() && self.rest.is_resting && (self.ending || is_cut_off) {
+            self.leading.resumption.revoke(handle.pid);
+        }
     }
 
     pub(super) fn has_to_go(&self) -> bool {
@@ -70,7 +83,7 @@ impl Connection {
         if !self.out.is_empty() {
             self.send().await?;
         }
-        let Some(image) = self.session.image().as_ref().and_then(image_json) else {
+        let Some(image) = self.image() else {
             return last_word(&mut self.socket, &mut self.out, self.session.handle()).await.map(|()| None);
         };
         match self.socket.is_relayed() {

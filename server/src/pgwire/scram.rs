@@ -32,13 +32,26 @@ impl Verifier {
         (verifier.stored_key.len() == 32 && verifier.server_key.len() == 32).then_some(verifier)
     }
 
-    /// A verifier that no password fits, the same for a name at every try: an unknown role must look
-    /// like a known one.
-    pub(super) fn mock(secret: &[u8], name: &str) -> Verifier {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-        let salt = hmac::sign(&key, name.as_bytes()).as_ref()[..16].to_vec();
-        Verifier { iterations: 4096, salt, stored_key: vec![0; 32], server_key: vec![0; 32] }
+    /// A verifier that no password fits.
+    pub(super) fn mock(iterations: u32, salt: Vec<u8>) -> Verifier {
+        Verifier { iterations, salt, stored_key: vec![0; 32], server_key: vec![0; 32] }
     }
+
+    /// Looks the same to a client, but no password fits.
+    pub(super) fn disabled(self) -> Verifier {
+        Verifier::mock(self.iterations, self.salt)
+    }
+
+    pub(super) fn parameters(&self) -> Parameters {
+        Parameters { iterations: self.iterations, salt_length: self.salt.len() }
+    }
+}
+
+/// What tells the verifiers of different programs apart.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Parameters {
+    pub(super) iterations: u32,
+    pub(super) salt_length: usize,
 }
 
 /// Whether the client may bind to the TLS channel, and the certificate's hash if so.
@@ -186,7 +199,7 @@ mod tests {
 
     #[test]
     fn malformed_messages_are_told_from_wrong_passwords() {
-        let verifier = Verifier::mock(b"k", "nobody");
+        let verifier = Verifier::mock(4096, vec![7; 16]);
         for first in ["", "n", "n,,", "n,,n=a", "n,a=x,n=,r=abc", "n,,n=,r=", "p=other,,n=,r=abc"] {
             assert!(Exchange::begin(verifier.clone(), first, false, &Binding::None).is_err(), "{first:?}");
         }

@@ -49,6 +49,11 @@ impl Socket {
         matches!(self.way, Way::Relayed(_))
     }
 
+    /// The link to the relay has ended, for all of its clients.
+    pub(super) fn has_lost_relay(&self) -> bool {
+        matches!(&self.way, Way::Relayed(stream) if stream.is_link_closed())
+    }
+
     pub(super) fn is_tls(&self) -> bool {
         matches!(self.way, Way::Direct(Link::Tls(_)))
     }

@@ -14,6 +14,7 @@ use super::cancel::CancelKey;
 use super::encode::message;
 use super::startup::Startup;
 use crate::access::{Asker, Rule, Source, Way};
+use crate::role::LeaseStart;
 use serde::{Deserialize, Serialize};
 use sql::session::SessionImage;
 use sql::settings::Keepalive;
@@ -162,8 +163,27 @@ impl Aside {
     }
 }
 
-pub(super) fn image_json(image: &SessionImage) -> Option<String> {
-    serde_json::to_string(image).ok().filter(|json| json.len() <= LONGEST)
+/// What the server adds to the fields of a `SessionImage`. Older versions neither write nor read it.
+#[derive(Serialize, Deserialize)]
+struct Stamp {
+    lease_start: Option<LeaseStart>,
+}
+
+pub(super) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
+    #[derive(Serialize)]
+    struct Stamped<'i> {
+        #[serde(flatten)]
+        image: &'i SessionImage,
+        #[serde(flatten)]
+        stamp: Stamp,
+    }
+    let stamped = Stamped { image, stamp: Stamp { lease_start: Some(lease) } };
+    serde_json::to_string(&stamped).ok().filter(|json| json.len() <= LONGEST)
+}
+
+/// The image, and the lease that made it.
+pub(super) fn parse_image(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
+    Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
 }
 
 pub(super) fn numbers(keepalive: Keepalive) -> [i32; 4] {

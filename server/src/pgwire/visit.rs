@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// How long a client that has asked for something waits while no leader can be heard: several elections.
 const WITHOUT_LEADER: Duration = Duration::from_secs(3);
-/// How long it waits for one that can be heard and takes no sessions: above the time that a drain gives transactions.
+/// How long it waits for one that can be heard and takes no sessions: far above a handover and the start of a lease.
 const UNSERVED: Duration = Duration::from_secs(15);
 /// Pause before the same leader is tried again.
 const TRY_AGAIN: Duration = Duration::from_millis(200);

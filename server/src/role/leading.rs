@@ -2,11 +2,13 @@
 //! state alone, as after a restart, and nothing of it outlives the lease.
 
 use super::Role;
+use super::resumption::Resumption;
 use super::view::sql_options;
 use crate::backups::LeaderBackups;
 use crate::caller::HttpCaller;
 use crate::config::Authentication;
 use crate::password;
+use crate::pgwire::MockVerifiers;
 use cluster::{Leader, Lease, ProposeError};
 use sql::node::{SqlNode, SqlOptions};
 use sql::shared::hub::Places;
@@ -18,8 +20,6 @@ use txn::TxnDb;
 
 /// Time that open transactions get before the lease is handed over, and that sessions get to end after they were told to.
 pub(crate) const DRAIN: Duration = Duration::from_secs(5);
-/// Time that sessions get to end when the lease is about to be handed over without them.
-const LAST_CALL: Duration = Duration::from_secs(1);
 const DRAIN_POLL: Duration = Duration::from_millis(2);
 /// How often ranges are looked at for their size.
 const SPLIT_EVERY: Duration = Duration::from_secs(1);
@@ -34,6 +34,8 @@ pub(crate) struct Leading {
     backups: Arc<LeaderBackups>,
     /// Key of the verifiers that unknown roles seem to have.
     pub(crate) mock_secret: [u8; 32],
+    pub(crate) mock_verifiers: MockVerifiers,
+    pub(crate) resumption: Arc<Resumption>,
     is_leaving: AtomicBool,
 }
 
@@ -49,7 +51,9 @@ impl Leading {
         let options = SqlOptions { backups: Some(backups.clone()), ..sql_options(&role.node) };
         let mock_secret =
             sql::shared::mock_secret(&db).await.map_err(|e| format!("the secret of log-ins: {e}"))?;
-        let sql = sql::start(db, options).await.map_err(|e| format!("the catalog: {e}"))?;
+        let resumption =
+            Resumption::load(&db).await.map_err(|e| format!("the record of ended sessions: {e}"))?;
+        let sql = sql::start(db.clone(), options).await.map_err(|e| format!("the catalog: {e}"))?;
         let places = Places { all: config.max_connections, reserved: config.reserved_connections };
         let sessions = Sessions::new(places, role.configured.read().clone());
         if leader.has_network() {
@@ -62,6 +66,8 @@ impl Leading {
             lease,
             backups,
             mock_secret,
+            mock_verifiers: MockVerifiers::default(),
+            resumption,
             is_leaving: AtomicBool::new(false),
         });
         if let Err(error) = leading.complete(role).await {
@@ -74,6 +80,9 @@ impl Leading {
             &leading.sessions,
             Arc::new(HttpCaller::new(&config.saga_urls)),
         );
+        if leader.has_network() {
+            tokio::spawn(leading.resumption.clone().maintain(db, leading.lease.clone()));
+        }
         if let Some(most) = config.range_size {
             tokio::spawn(split_ranges(Arc::downgrade(&role.node.cluster), leader.lease().clone(), most));
         }
@@ -106,14 +115,10 @@ impl Leading {
         self.is_leaving.store(false, SeqCst);
     }
 
-    /// Waits until every client has come to the end of its transaction, and has moved; ends those that take too long.
-    pub(super) async fn let_sessions_go(&self) {
+    /// Makes every session move at the end of its transaction.
+    pub(super) fn let_sessions_go(&self) {
         self.is_leaving.store(true, SeqCst);
         self.sessions.wake_all();
-        if !until(DRAIN, || self.sessions.clients() == 0 || self.lease.is_over()).await {
-            self.sessions.terminate_all();
-            until(LAST_CALL, || self.sessions.clients() == 0).await;
-        }
     }
 
     /// Ends the sessions that cannot move with 57P01, and stops what else runs.

@@ -1,6 +1,6 @@
 //! Starts that ask clients for a password, interrupted and late ones too; certificates; protocol versions.
 
-use super::harness::{Server, code, value};
+use super::harness::{Server, code, connect, value};
 use std::fs;
 use std::path::Path;
 use std::pin::Pin;
@@ -168,7 +168,7 @@ async fn a_newer_protocol_is_negotiated() {
     server.stop();
 }
 
-/// The salt that the server shows to somebody who says that he is `user`.
+/// The salt and iteration count that the server shows to somebody who says that he is `user`.
 async fn salt(server: &Server, user: &str) -> String {
     let mut socket = TcpStream::connect(server.sql).await.unwrap();
     let framed = |body: &[u8]| [&(body.len() as u32 + 4).to_be_bytes()[..], body].concat();
@@ -182,7 +182,7 @@ async fn salt(server: &Server, user: &str) -> String {
         told = vec![0; socket.read_u32().await.unwrap() as usize - 4];
         socket.read_exact(&mut told).await.unwrap();
     }
-    String::from_utf8_lossy(&told).split(',').find(|part| part.starts_with("s=")).unwrap().to_owned()
+    String::from_utf8_lossy(&told).split_once(",s=").unwrap().1.to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -198,4 +198,22 @@ async fn an_unknown_role_keeps_its_salt_over_a_restart() {
         first,
         "each cluster has its secret"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_an_imported_verifier_nor_an_expired_one_gives_its_role_away() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &["--password", "first"]);
+    let admin = connect(server.login().password("first")).await.unwrap();
+    let (long_salt, key) = ("A".repeat(64), "B".repeat(42) + "A=");
+    let verifier = format!("SCRAM-SHA-256$10000:{long_salt}${key}:{key}");
+    value(&admin, &format!("ALTER ROLE postgres PASSWORD '{verifier}'")).await;
+    let unknown = salt(&server, "nobody").await;
+    assert_eq!(unknown.get(long_salt.len()..), Some(",i=10000"), "{unknown}");
+
+    value(&admin, "CREATE USER ann PASSWORD 'secret'").await;
+    let valid = salt(&server, "ann").await;
+    value(&admin, "ALTER ROLE ann VALID UNTIL '2001-01-01'").await;
+    assert_eq!(salt(&server, "ann").await, valid);
+    assert_eq!(code(&connect(server.login().user("ann").password("secret")).await.unwrap_err()), "28P01");
 }

@@ -25,6 +25,10 @@ impl Stream {
         move || trunk.0.lock().has_ended(id)
     }
 
+    pub(in crate::pgwire) fn is_link_closed(&self) -> bool {
+        self.trunk.0.lock().is_closed()
+    }
+
     /// The other end reads to the end of the stream, and may go on writing.
     pub(in crate::pgwire) fn end(&mut self) {
         self.trunk.0.lock().say(self.id, Frame::End);

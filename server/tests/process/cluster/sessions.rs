@@ -4,8 +4,7 @@ use super::nodes::{INSECURE, Nodes, metric};
 use crate::process::harness::{code, comes, connect, value};
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use tokio::io::AsyncReadExt as _;
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::NoTls;
 
 fn logged_in(nodes: &Nodes, node: u64) -> TcpStream {
     let mut socket = TcpStream::connect(nodes.running[&node].sql).unwrap();
@@ -160,45 +159,96 @@ async fn a_session_between_an_error_and_its_sync_is_told_of_the_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cancel_meets_its_statement_while_the_leader_drains() {
-    let nodes = Nodes::three(INSECURE).await;
-    let [leader, a, _] = nodes.parts().await;
-    let (running, waiting) = (nodes.client(a).await, nodes.client(a).await);
-    value(&running, "CREATE TABLE t AS SELECT 0 AS v").await;
-    let cancel = async |client: &Client| {
-        let mut socket = tokio::net::TcpStream::connect(nodes.running[&a].sql).await.unwrap();
-        client.cancel_token().cancel_query_raw(&mut socket, NoTls).await.unwrap();
-        assert_eq!(socket.read(&mut [0]).await.unwrap(), 0);
-    };
-    let relayed = || metric(&nodes.running[&a], "phantomdb_relayed_sessions ");
-    let drain = async {
+async fn a_leader_that_is_told_to_stop_serves_others_while_transactions_are_open() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (idle, running, other) = (nodes.client(a).await, nodes.client(a).await, nodes.client(b).await);
+    value(&other, "CREATE TABLE t (v int)").await;
+    value(&idle, "BEGIN; INSERT INTO t VALUES (1)").await;
+    let stop = async {
         let sleeps =
             "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'";
-        comes("the statement", async || (value(&waiting, sleeps).await == "1").then_some(())).await;
-        nodes.running[&leader].signal(libc::SIGTERM);
-        comes("the resting one to go", async || (relayed() == 1.0).then_some(())).await;
-        let cancels = async {
-            cancel(&waiting).await;
-            cancel(&running).await;
-        };
-        tokio::join!(waiting.simple_query("UPDATE t SET v = 1"), cancels).0
+        comes("the statement", async || (value(&other, sleeps).await == "1").then_some(())).await;
+        let node = &nodes.running[&leader];
+        node.signal(libc::SIGTERM);
+        comes("the drain", async || node.page("/ready").starts_with("HTTP/1.1 503").then_some(())).await;
+        value(&other, "INSERT INTO t VALUES (2)").await;
+        nodes.value(b, "INSERT INTO t VALUES (4)").await;
+        // Both are still there, so the two inserts have not waited for their end.
+        value(&idle, "COMMIT").await;
+        running.cancel_token().cancel_query(NoTls).await.unwrap();
     };
-    let (slept, updated) = tokio::join!(running.simple_query("SELECT pg_sleep(600)"), drain);
-    assert_eq!([code(&slept.unwrap_err()), code(&updated.unwrap_err())], ["57014", "57014"]);
-    assert_eq!(value(&waiting, "TABLE t").await, "0");
+    let (slept, ()) = tokio::join!(running.simple_query("SELECT pg_sleep(600)"), stop);
+    assert_eq!(code(&slept.unwrap_err()), "57014");
+    assert!(nodes.running.remove(&leader).unwrap().ends().success());
+    assert_eq!(value(&idle, "SELECT sum(v) FROM t").await, "7");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_clients_of_a_follower_that_is_silent_lose_their_locks() {
+async fn a_cancel_meets_a_statement_that_waits_for_a_leader() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, a, b] = nodes.parts().await;
+    let waiting = nodes.client(a).await;
+    nodes.running[&b].signal(libc::SIGSTOP);
+    nodes.kill(leader);
+    let relayed = || metric(&nodes.running[&a], "phantomdb_relayed_sessions ");
+    comes("the loss of the leader", async || (relayed() == 0.0).then_some(())).await;
+    let cancel = async {
+        let node = &nodes.running[&a];
+        comes("the election", async || node.page("/ready").starts_with("HTTP/1.1 503").then_some(())).await;
+        waiting.cancel_token().cancel_query(NoTls).await.unwrap();
+        nodes.running[&b].signal(libc::SIGCONT);
+    };
+    let (slept, ()) = tokio::join!(waiting.simple_query("SELECT pg_sleep(60)"), cancel);
+    assert_eq!(code(&slept.unwrap_err()), "57014");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_that_one_leader_has_ended_does_not_resume_at_the_next() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, follower, other] = nodes.parts().await;
+    let (ended, watcher) = (nodes.client(follower).await, nodes.client(other).await);
+    let pid = value(&ended, "SELECT pg_backend_pid()").await;
+    nodes.running[&follower].signal(libc::SIGSTOP);
+    let listed = format!("SELECT count(*) FROM pg_stat_activity WHERE pid = {pid}");
+    comes("its end", async || (value(&watcher, &listed).await == "0").then_some(())).await;
+    nodes.running.remove(&leader).unwrap().stop();
+    nodes.running[&follower].signal(libc::SIGCONT);
+    comes("the end of its connection", async || ended.is_closed().then_some(())).await;
+    assert_eq!(value(&watcher, &listed).await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_that_has_missed_a_leader_does_not_resume() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    let [leader, follower, other] = nodes.parts().await;
+    let (late, punctual) = (nodes.client(follower).await, nodes.client(other).await);
+    nodes.running[&follower].signal(libc::SIGSTOP);
+    nodes.kill(leader);
+    nodes.start(leader);
+    let is_too_late = || nodes.running.values().any(|node| node.log().contains("can no longer resume"));
+    comes("the end of the window", async || is_too_late().then_some(())).await;
+    nodes.running[&follower].signal(libc::SIGCONT);
+    comes("the end of its connection", async || late.is_closed().then_some(())).await;
+    let leader = nodes.leader().await;
+    nodes.operate(leader, &["drain", &leader.to_string()]).unwrap();
+    assert_eq!(value(&punctual, "SELECT 1").await, "1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_clients_of_a_follower_that_is_silent_lose_their_locks_and_sessions() {
     let nodes = Nodes::three(INSECURE).await;
     let [leader, follower, _] = nodes.parts().await;
-    let holder = nodes.client(follower).await;
+    let (holder, idle) = (nodes.client(follower).await, nodes.client(follower).await);
     value(&holder, "CREATE TABLE t AS SELECT 1 AS v").await;
     value(&holder, "BEGIN; UPDATE t SET v = 2").await;
     nodes.running[&follower].signal(libc::SIGSTOP);
     assert_eq!(nodes.value(leader, "UPDATE t SET v = v + 10 RETURNING v").await, "11");
+    let sessions = "SELECT count(*) FROM pg_stat_activity WHERE client_addr IS NOT NULL";
+    comes("their ends", async || (nodes.value(leader, sessions).await == "1").then_some(())).await;
     nodes.running[&follower].signal(libc::SIGCONT);
     assert!(holder.simple_query("COMMIT").await.is_err());
+    comes("the end of the idle connection", async || idle.is_closed().then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
