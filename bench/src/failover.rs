@@ -3,12 +3,14 @@
 //! 1. [`run`] founds three nodes and sends transfers through all of them ([`crate::load::paced`]), at the rate that
 //!    [`pace`] finds for a share of the machine's processors.
 //! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is whole; [`disk`] makes syncs hang.
+//!    `manual` trusts `/ready` instead, as an operator does.
 //! 3. [`times`] reads from the acknowledged commits when writes resumed and how long they paused.
 //! 4. At the end [`crate::load::verify`] demands every acknowledged transfer, and balances that fit the ledger.
 //!
 //! `src/bin/failover.rs` is the command.
 
 pub mod disk;
+mod manual;
 pub mod pace;
 pub mod rounds;
 pub mod times;
@@ -40,6 +42,15 @@ pub enum Fault {
     Roll,
     /// kill -9 of a follower, and its restart.
     Follower,
+    /// As `roll`, but waiting only for /ready, with a node behind a slow link and an idle transaction.
+    Manual,
+}
+
+impl Fault {
+    /// Whether nodes end by SIGTERM.
+    pub fn is_planned(self) -> bool {
+        matches!(self, Fault::Roll | Fault::Manual)
+    }
 }
 
 /// The rounds of one kind of fault.
@@ -74,9 +85,12 @@ pub fn run(model: &Phantomdb, plan: &Plan) -> Result<Report, String> {
     if plan.fault == Fault::Hang {
         cluster.nodes().for_each(|at| cluster.node(at).environment.extend(disks.environment(at)));
     }
+    if plan.fault == Fault::Manual {
+        cluster.throttle(manual::SLOW_NODE, manual::LINK_BYTES_PER_SECOND)?;
+    }
     cluster.found()?;
     load::setup(&cluster.target(0), plan.clients).map_err(|error| format!("making the tables: {error}"))?;
-    let reconnect = if plan.fault == Fault::Roll { Reconnect::Next } else { Reconnect::Same };
+    let reconnect = if plan.fault.is_planned() { Reconnect::Next } else { Reconnect::Same };
     let load = Paced::new(cluster.targets(), reconnect, plan.pace.first_interval(plan.clients));
     let mut memory = Memory::new(plan.clients);
     let (cluster, rate, cpu_share, outages) = std::thread::scope(|scope| {
@@ -87,7 +101,7 @@ pub fn run(model: &Phantomdb, plan: &Plan) -> Result<Report, String> {
         // The cluster is moved in: a failure kills it, and so frees the clients that wait for a stopped node.
         let mut stage = Stage { cluster, disks, load, plan };
         let (rate, cpu_share) = plan.pace.settle(load, plan.clients);
-        let outages = stage.play();
+        let outages = if plan.fault == Fault::Manual { stage.restart_by_the_manual() } else { stage.play() };
         load.stop();
         outages.map(|outages| (stage.cluster, rate, cpu_share, outages))
     })?;

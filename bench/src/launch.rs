@@ -3,7 +3,8 @@
 //! [`phantomdb`] and [`postgres`] know the command lines, [`node`] is either of them for rigs that start it again and
 //! again; a [`Server`] is the running process tree. Dropping it kills the tree, so that a failed test leaves nothing
 //! behind. [`cluster`] is several nodes of PhantomDB, on loopback or in the namespaces of a [`network`]; [`http`] asks
-//! a node how it is, and [`running`] is one node with its metrics and files. [`s3`] is an object store for backups.
+//! a node how it is, and [`running`] is one node with its metrics and files. [`s3`] is an object store for backups,
+//! [`throttle`] a slow link.
 
 pub mod cluster;
 pub mod http;
@@ -13,6 +14,7 @@ pub mod phantomdb;
 pub mod postgres;
 pub mod running;
 pub mod s3;
+pub mod throttle;
 
 use std::io;
 use std::net::TcpListener;

@@ -113,12 +113,16 @@ fn describe(fault: Fault, report: &Report) -> String {
     }
     lines.push(format!("longest gap while the node is away   {}", times(|outage| outage.gap_away)));
     lines.push(format!("longest gap while it comes back      {}", times(|outage| outage.gap_back)));
+    lines.push(format!(
+        "longest gap between commits          {}",
+        times(|outage| outage.gap_away.max(outage.gap_back))
+    ));
     lines.push(format!("until it has caught up               {}", times(|outage| outage.caught_up)));
     lines.push(format!(
         "{} connections ended, {} inside of a transaction, {} at its COMMIT",
         seen.lost, seen.interrupted, seen.in_doubt
     ));
-    if fault == Fault::Roll {
+    if fault.is_planned() {
         lines
             .push(format!("{} statements failed after one reconnect to the next address", seen.failed.len()));
     }
@@ -130,7 +134,7 @@ fn describe(fault: Fault, report: &Report) -> String {
 fn warnings(fault: Fault, report: &Report) -> BTreeMap<String, usize> {
     let exits = report.outages.iter().filter_map(|outage| outage.exit).filter(|exit| !exit.success());
     let exits = exits.map(|exit| format!("after SIGTERM a node ended with {exit}"));
-    let failed = report.seen.failed.iter().filter(|_| fault == Fault::Roll);
+    let failed = report.seen.failed.iter().filter(|_| fault.is_planned());
     let mut counts = BTreeMap::new();
     for warning in exits.chain(failed.chain(&report.seen.unexpected).cloned()) {
         *counts.entry(warning).or_default() += 1;

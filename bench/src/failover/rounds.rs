@@ -54,7 +54,7 @@ impl Stage<'_> {
             let victims = match self.plan.fault {
                 Fault::Kill | Fault::Stop | Fault::Hang => vec![leader],
                 Fault::Follower => vec![if round % 2 == 1 { next } else { self.cluster.next(next) }],
-                Fault::Roll => self.cluster.nodes().collect(),
+                Fault::Roll | Fault::Manual => self.cluster.nodes().collect(),
             };
             for at in victims {
                 let outage = self.outage(at);
@@ -95,7 +95,7 @@ impl Stage<'_> {
                 self.cluster.kill(at)?;
                 return Ok((struck, None));
             }
-            Fault::Roll => return Ok((struck, Some(self.cluster.terminate(at)?))),
+            Fault::Roll | Fault::Manual => return Ok((struck, Some(self.cluster.terminate(at)?))),
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGSTOP),
             Fault::Hang => self.disks.hang(at)?,
         }
@@ -104,7 +104,7 @@ impl Stage<'_> {
 
     fn time_away(&self) -> Duration {
         match self.plan.fault {
-            Fault::Kill | Fault::Roll => Duration::ZERO,
+            Fault::Kill | Fault::Roll | Fault::Manual => Duration::ZERO,
             Fault::Follower => FOLLOWER_AWAY,
             Fault::Stop | Fault::Hang => self.plan.hold,
         }
@@ -112,14 +112,14 @@ impl Stage<'_> {
 
     fn bring_back(&mut self, at: usize) -> Result<(), String> {
         match self.plan.fault {
-            Fault::Kill | Fault::Follower | Fault::Roll => self.cluster.start(at)?,
+            Fault::Kill | Fault::Follower | Fault::Roll | Fault::Manual => self.cluster.start(at)?,
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGCONT),
             Fault::Hang => self.disks.release(at)?,
         }
         Ok(())
     }
 
-    fn wait_resumed(&self, since: Instant) -> Result<Duration, String> {
+    pub(super) fn wait_resumed(&self, since: Instant) -> Result<Duration, String> {
         loop {
             let seen = self.load.seen();
             if let Some(taken) = resumed(&seen.commits, since) {

@@ -15,6 +15,7 @@ use sqllogic::wire::Target;
 use super::http::{Metrics, is_ready};
 use super::network::Network;
 use super::phantomdb::{Access, Phantomdb};
+use super::throttle::Throttle;
 use super::{LaunchError, Server, io_error, last_output};
 
 /// The counter of statements that a node ran for the leader.
@@ -43,6 +44,8 @@ struct Member {
     node: Phantomdb,
     sql: SocketAddr,
     http: SocketAddr,
+    rpc: SocketAddr,
+    throttle: Option<Throttle>,
     server: Option<Server>,
 }
 
@@ -68,7 +71,14 @@ impl Cluster {
                 Access::Trust if network.is_some() => node.arguments.push("--insecure-anywhere".into()),
                 Access::Trust => {}
             }
-            Member { node, sql: address(at, 0), http: address(at, 1), server: None }
+            Member {
+                node,
+                sql: address(at, 0),
+                http: address(at, 1),
+                rpc: address(at, 2),
+                throttle: None,
+                server: None,
+            }
         };
         Ok(Cluster { members: (0..count).map(member).collect(), network })
     }
@@ -84,7 +94,7 @@ impl Cluster {
     pub fn found(&mut self) -> Result<(), LaunchError> {
         for at in self.nodes() {
             self.start(at)?;
-            self.wait(|cluster| cluster.check_ready(at))?;
+            self.wait_ready(at)?;
         }
         self.wait_whole().map(drop)
     }
@@ -97,6 +107,14 @@ impl Cluster {
     /// How a node is started; a change counts from its next start.
     pub fn node(&mut self, at: usize) -> &mut Phantomdb {
         &mut self.members[at].node
+    }
+
+    /// The other nodes reach this one through a slow link. For a node on loopback, before its first start.
+    pub fn throttle(&mut self, at: usize, bytes_per_second: u32) -> Result<(), LaunchError> {
+        let member = &mut self.members[at];
+        let throttle = member.throttle.insert(Throttle::start(member.rpc, bytes_per_second)?);
+        member.node.arguments.push(format!("--advertise-addr={}", throttle.address));
+        Ok(())
     }
 
     /// The namespaces, if the nodes have some.
@@ -166,6 +184,17 @@ impl Cluster {
     /// Waits until every node is ready, has the vote that is its due and has caught up; answers who leads.
     pub fn wait_whole(&mut self) -> Result<usize, LaunchError> {
         self.wait(Cluster::check_whole)
+    }
+
+    /// Waits until a node's `/ready` answers 200.
+    pub fn wait_ready(&mut self, at: usize) -> Result<(), LaunchError> {
+        self.wait(|cluster| cluster.check_ready(at))
+    }
+
+    /// Waits for a leader, however far the others are behind; returns it and the term of its lease.
+    pub fn wait_leader(&mut self) -> Result<(usize, u64), LaunchError> {
+        let (leader, metrics) = self.wait(Cluster::leader)?;
+        Ok((leader, metrics.count("phantomdb_lease_term")?))
     }
 
     /// Asks until `check` has nothing to object; a node that ends by itself meanwhile is a failure at once.
