@@ -331,6 +331,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Type(d) => ("type", d.schema),
         Descriptor::Function(d) => return signature::key(d),
         Descriptor::Collation(d) => ("collation", d.schema),
+        Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         // One per table.
         Descriptor::Successor(d) => ("successor", d.table.schema),
@@ -381,7 +382,7 @@ pub fn prepared_span() -> Span {
 }
 
 /// Key of a row that the whole cluster has once.
-pub(crate) fn system_key(name: &str) -> Key {
+pub fn system_key(name: &str) -> Key {
     let mut key = KeyWriter::table(SYSTEM, 0);
     key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
     key.finish().into()

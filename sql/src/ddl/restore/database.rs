@@ -32,7 +32,8 @@ pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_
     let database = add_database(then, name, &oids, &mut roles, cx).await?;
     let shared = cx.txn.catalog().snapshot().objects().filter(|object| object.database() == Oid::NONE);
     let mut here = CatalogSnapshot::of(database, shared.map(|object| Descriptor::clone(object)));
-    for object in &objects {
+    let (sagas, keeps_sagas) = (then.schema(SAGA_SCHEMA), oids.is_empty() && roles.keep_their_oids());
+    for object in objects.iter().filter(|object| keeps_sagas || !matches!(object, Descriptor::Saga(_))) {
         let mut object = Descriptor::clone(object).in_database(database);
         match &mut object {
             Descriptor::Table(table) => table.storage_id = table::fresh_storage(cx, table).await?,
@@ -47,7 +48,6 @@ pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_
         here.put(object.clone());
         add_elsewhere(object, cx)?;
     }
-    let (sagas, keeps_sagas) = (then.schema(SAGA_SCHEMA), oids.is_empty() && roles.keep_their_oids());
     let filled = objects.iter().filter(|object| keeps_sagas || object.schema() != sagas);
     let tables: Vec<_> = filled.filter_map(|object| then.table(object.oid())).collect();
     let translation = Translation { source, here: &here, oids: &oids };
