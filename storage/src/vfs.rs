@@ -60,6 +60,12 @@ pub trait VfsFile: Send + Sync {
     /// Grows the file to `len` with its space reserved: later writes below `len` do not meet
     /// [`Error::DiskFull`] on file systems that can promise this. Never cuts.
     fn allocate(&self, len: u64) -> Result<()>;
+    /// Gives the space of bytes that nobody needs back to the file system, where that can punch holes. They may read as
+    /// zeros afterwards.
+    fn discard(&self, offset: u64, len: u64) -> Result<()> {
+        let len = len.min(self.len()?.saturating_sub(offset));
+        if len == 0 { Ok(()) } else { self.write_at(offset, &vec![0; len as usize]) }
+    }
     /// Length in bytes.
     fn len(&self) -> Result<u64>;
     /// Whether the file has no bytes.

@@ -34,7 +34,7 @@ mod superblocks;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -109,6 +109,8 @@ pub struct BtreeEngine {
     staged: StagedFiles,
     dirty_bytes: u64,
     safe_point: AtomicU64,
+    /// A span has been reclaimed, and the durable tree may still have its pages.
+    is_reclaiming: AtomicBool,
     collected: Mutex<Collected>,
 }
 
@@ -125,6 +127,7 @@ impl BtreeEngine {
             current: RwLock::new(Arc::new(view)),
             staged: StagedFiles::open(vfs, dir)?,
             dirty_bytes: options.dirty_bytes as u64,
+            is_reclaiming: AtomicBool::new(false),
             safe_point: AtomicU64::new(Ts::ZERO.0),
             collected: Mutex::default(),
             pages,
@@ -162,6 +165,9 @@ impl BtreeEngine {
         let mut allocator = self.writer.lock();
         allocator.end_checkpoint(manifest.birth);
         self.pages.trim(allocator.end())?;
+        if self.is_reclaiming.swap(false, Ordering::SeqCst) {
+            allocator.punch_holes()?;
+        }
         drop(allocator);
         self.staged.after_checkpoint(manifest.birth)
     }
@@ -288,9 +294,11 @@ impl Engine for BtreeEngine {
         self.safe_point.fetch_max(safe_point.0, Ordering::Relaxed);
     }
 
-    /// The batch has retired the pages already. After the next checkpoint they are used again, or cut off the end of the file.
+    /// The batch has retired the pages already. They are free after the checkpoint that follows it, which may be still to come.
     fn reclaim(&self, _space: Space, _span: &Span) -> Result<()> {
-        Ok(())
+        let _no_checkpoint = self.checkpointer.lock();
+        self.is_reclaiming.store(true, Ordering::SeqCst);
+        self.writer.lock().punch_holes()
     }
 
     /// Reads the span, and changes the leaves that have garbage.

@@ -231,7 +231,10 @@ impl Engine for LsmEngine {
     }
 
     fn reclaim(&self, space: Space, span: &Span) -> Result<()> {
-        self.reclaimer.add(space, span)
+        self.reclaimer.add(space, span)?;
+        // An idle cursor would keep the replaced files on the disk.
+        self.shared.forget_cursors();
+        Ok(())
     }
 
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()> {
@@ -267,6 +270,7 @@ impl Engine for LsmEngine {
 
     fn compact(&self, span: &Span) -> Result<()> {
         self.store.compact(Space::Data, span);
+        self.shared.forget_cursors();
         Ok(())
     }
 

@@ -123,10 +123,17 @@ impl VfsFile for RealFile {
         if len <= self.len()? {
             return Ok(());
         }
-        match fallocate(&self.file, len) {
+        match fallocate(&self.file, 0, 0, len) {
             // Not every file system can reserve; a longer file is then the next best thing.
             Err(e) if e.raw_os_error() == Some(libc::EOPNOTSUPP) => self.set_len(len),
             other => other.map_err(|e| io_error("allocate", &self.path, e)),
+        }
+    }
+
+    fn discard(&self, offset: u64, len: u64) -> Result<()> {
+        match fallocate(&self.file, libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE, offset, len) {
+            Err(e) if e.raw_os_error() == Some(libc::EOPNOTSUPP) => Ok(()),
+            other => other.map_err(|e| io_error("punch a hole in", &self.path, e)),
         }
     }
 
@@ -139,11 +146,12 @@ impl VfsFile for RealFile {
     }
 }
 
-fn fallocate(file: &File, len: u64) -> io::Result<()> {
-    let len = libc::off_t::try_from(len).map_err(|_| io::Error::from_raw_os_error(libc::EFBIG))?;
+fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Result<()> {
+    let signed = |n| libc::off_t::try_from(n).map_err(|_| io::Error::from_raw_os_error(libc::EFBIG));
+    let (offset, len) = (signed(offset)?, signed(len)?);
     loop {
         // SAFETY: the descriptor is open for as long as `file` is borrowed; no memory is passed.
-        if unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, len) } == 0 {
+        if unsafe { libc::fallocate(file.as_raw_fd(), mode, offset, len) } == 0 {
             return Ok(());
         }
         let error = io::Error::last_os_error();

@@ -4,7 +4,12 @@ use crate::RANGES;
 use crate::subject::{Subject, apply, forwards, whole};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::Arc;
+use storage::engine::btree::{BtreeEngine, BtreeOptions};
 use storage::engine::{ApplyState, Engine, Space, Span, WriteBatch};
+use storage::vfs::RealVfs;
 
 const ROWS: u32 = 2000;
 
@@ -94,4 +99,29 @@ fn lsm_keeps_what_was_written_after_the_removal() {
     subject.engine.compact(&table()).unwrap();
     subject.engine.reclaim(Space::Data, &table()).unwrap();
     assert_eq!(forwards(&subject.engine.snapshot(), Space::Data, &table()).len(), ROWS as usize);
+}
+
+/// Of the files below a directory, without their holes.
+fn allocated_bytes(path: &Path) -> u64 {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| allocated_bytes(&entry.unwrap().path())).sum(),
+        Err(_) => path.metadata().map_or(0, |file| file.blocks() * 512),
+    }
+}
+
+#[test]
+fn btree_gives_back_the_space_of_a_table_in_the_middle_of_its_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = BtreeOptions { cache_bytes: 1 << 20, dirty_bytes: 1 << 20, page_bytes: 4096 };
+    let engine = BtreeEngine::open(Arc::new(RealVfs), dir.path(), &options).unwrap();
+    for space in [Space::Data, Space::Intent] {
+        load(&engine, space);
+        engine.checkpoint().unwrap();
+    }
+    let before = allocated_bytes(dir.path());
+    remove(&engine, Space::Data, &table());
+    engine.reclaim(Space::Data, &table()).unwrap();
+    engine.checkpoint().unwrap();
+    assert!(allocated_bytes(dir.path()) < before * 2 / 3);
+    assert_eq!(forwards(&engine.snapshot(), Space::Intent, &table()).len(), ROWS as usize);
 }

@@ -12,6 +12,10 @@ use std::sync::{Arc, Weak};
 use super::format::Extent;
 use super::pages::Pages;
 use super::read::View;
+use crate::Result;
+
+/// Shorter runs of free pages are not worth a hole in the file.
+const MIN_HOLE_PAGES: u64 = 16;
 
 pub(super) struct Allocator {
     pages: Arc<Pages>,
@@ -117,6 +121,12 @@ impl Allocator {
         self.checkpoints.retain(|begun| *begun >= number);
         self.retired.append(&mut self.parked);
         self.release();
+    }
+
+    /// Gives the space of free pages inside the file back to the file system.
+    pub(super) fn punch_holes(&self) -> Result<()> {
+        let mut runs = self.by_length.range((MIN_HOLE_PAGES, 0)..);
+        runs.try_for_each(|(count, first)| self.pages.discard(*first, *count))
     }
 
     pub(super) fn end(&self) -> u64 {

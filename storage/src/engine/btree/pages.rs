@@ -105,6 +105,10 @@ impl Pages {
         if needed < len - len / 8 { self.file.set_len(needed) } else { Ok(()) }
     }
 
+    pub(super) fn discard(&self, first: u64, count: u64) -> Result<()> {
+        self.file.discard(self.offset(first), count * self.page_bytes as u64)
+    }
+
     pub(super) fn damaged(&self, page: u64, what: &str) -> Error {
         corruption(&self.path, format!("the page at offset {} {what}", self.offset(page)))
     }
