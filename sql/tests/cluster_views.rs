@@ -20,6 +20,7 @@ impl Cluster for Four {
             role,
             live,
             lag: live.then_some(id),
+            is_caught_up: id < 3,
             version: Some("0.1.0".into()),
             clock_offset_ms: Some(-2),
         };
@@ -63,7 +64,7 @@ async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() 
                     FROM pg_stat_replication";
     assert_eq!(
         client.rows(standbys).await,
-        "node 2|::1|NULL|2|streaming|quorum\nnode 4|NULL|localhost|4|streaming|async"
+        "node 2|::1|NULL|2|streaming|quorum\nnode 4|NULL|localhost|4|catchup|async"
     );
     assert_eq!(client.rows("TABLE pg_ranges").await, r"2|\x03ff|NULL|1|{1,2,3}|{}|17|4096");
     let behind = "SELECT pg_current_wal_lsn(), flush_lsn, pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn)

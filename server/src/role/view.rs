@@ -108,6 +108,7 @@ fn node_row(status: NodeStatus) -> NodeRow {
         role: roles.into_iter().find(|role| role.name() == status.role).unwrap_or(NodeRole::None),
         live: status.live.unwrap_or(false),
         lag: status.lag,
+        is_caught_up: status.caught_up == Some(true),
         version: told(status.version).or_else(|| Some(store::VERSION.to_owned())),
         clock_offset_ms: status.clock_offset_ms,
     }

@@ -76,7 +76,7 @@ pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec
         if reads_all(cx) {
             let votes = node.role == NodeRole::Voter;
             known.extend([
-                ("state", name("streaming")),
+                ("state", name(if node.is_caught_up { "streaming" } else { "catchup" })),
                 ("sync_priority", Datum::Int4(i32::from(votes))),
                 ("sync_state", name(if votes { "quorum" } else { "async" })),
             ]);

@@ -47,6 +47,8 @@ pub struct NodeRow {
     pub live: bool,
     /// Entries of the logs that it does not have yet.
     pub lag: Option<u64>,
+    /// Commits that needed it would not wait for it.
+    pub is_caught_up: bool,
     pub version: Option<String>,
     /// How far its clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
