@@ -159,6 +159,10 @@ class Network:
         self.binary = binary
         self.folder = folder
         self.addresses = {container.host: f"{prefix}.{number}" for number, container in enumerate(containers, 1)}
+        # A headless Service's name resolves to all its pods. Here it stands for the first.
+        first = containers[0].host
+        if "." in first:
+            self.addresses[first.split(".", 1)[1]] = self.addresses[first]
         self.nodes = [Node(self, container) for container in containers]
 
 

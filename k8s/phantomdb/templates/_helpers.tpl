@@ -20,11 +20,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "phantomdb.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{/* The first pods only: the list is part of every pod, and more replicas must not restart those that run. */}}
+{{/* The first pods only: the list is part of every pod, and more replicas must not restart those that run. The last
+name resolves to all pods, so that empty ones do not bootstrap a cluster beside any pod that has data. */}}
 {{- define "phantomdb.join" -}}
 {{- range $index := until (min .Values.replicas (.Values.joinPods | default 3) | int) -}}
 {{ if $index }},{{ end }}{{ include "phantomdb.name" $ }}-{{ $index }}.{{ include "phantomdb.domain" $ }}:7432
 {{- end -}}
+,{{ include "phantomdb.domain" . }}:7432
 {{- end -}}
 
 {{- define "phantomdb.tokenSecret" -}}
