@@ -48,6 +48,7 @@ BACKUP_ARGS ?= --store folder,s3 --missing-limit 5
 # PostgreSQL 15, made by `initdb --locale=C`: the judge of `make kernel-diff`.
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
+RESTORE_CASES ?= 500
 SAGAS      ?= 10000
 # Where `make package` puts its files, and the .deb or binary that `make test-package` upgrades from.
 DIST       ?= $(CARGO_TARGET_DIR)/dist
@@ -57,7 +58,7 @@ OLDER      ?=
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
 .PHONY: bench-events bench-mixed bench-documents columnar-diff nested-diff test-nested
-.PHONY: backups partition-speed regression-page test-dumps
+.PHONY: backups restore-cases partition-speed regression-page test-dumps
 .PHONY: btree-cases test-cluster failover partitions cluster-speed
 
 help: ## this list
@@ -86,6 +87,7 @@ help: ## this list
 	@echo "make partitions     histories through three nodes whose network is cut; needs root (PARTITION_ARGS=...), 5 minutes"
 	@echo "make cluster-speed  three nodes beside PostgreSQL 15 with two standbys; TPC-H on followers (SPEED_ARGS=...), 10 minutes"
 	@echo "make backups        restores to random seconds and after kill -9, from a folder and S3 (BACKUP_ARGS=...), 25 minutes"
+	@echo "make restore-cases  restores of random schemas, and of damaged locations   RESTORE_CASES=$(RESTORE_CASES)"
 	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
 	@echo "make bench-events   43 queries over 10 million events beside DuckDB: quiet, restarted, beside a writer (EVENT_ARGS=...)"
 	@echo "make bench-mixed    TPC-C alone and beside a stream of analytic queries (MIXED_ARGS=...)"
@@ -187,6 +189,7 @@ test-smoke:
 
 test-cluster:
 	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
+	$(REL)/failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
 	$(REL)/histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
 	$(WITH) --nodes 3 --through follower -- $(REL)/sqllogic sqllogic/suites
 
@@ -271,6 +274,10 @@ cluster-speed: build
 backups: build
 	@scripts/setup.sh backups
 	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/phantomdb/minio/bin" $(REL)/backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
+
+restore-cases: setup
+	RESTORES=$(RESTORE_CASES) RUST_MIN_STACK=33554432 RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh \
+	  $(call RUN_CARGO,test) --test server -- --nocapture random_restores
 
 bad-input: build
 	$(REL)/bad-input --binary $(PHANTOMDB)
