@@ -38,6 +38,9 @@ pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub const LOW_DISK_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a leader's disk is low before it transfers its leadership: releasing log may be enough.
 pub const LOW_DISK_TRANSFER_DELAY: Duration = Duration::from_secs(1);
+/// How long it keeps log for a live follower that has fallen behind: above the 5 s that RocksDB stops for when a compaction
+/// has filled the disk for a moment.
+pub const LOW_DISK_KEEP_LOG_FOR: Duration = Duration::from_secs(15);
 /// A full disk is logged so often at most.
 pub const TELL_FULL_EVERY: Duration = Duration::from_secs(10);
 /// Quiet time after which the last record of the log is sealed.

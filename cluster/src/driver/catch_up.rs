@@ -17,12 +17,18 @@ use crate::transport::Line;
 pub(super) struct CatchUp {
     /// What was applied at the last heartbeats, oldest first. A stall of the leader's own does not age them.
     history: VecDeque<Line>,
+    /// Of the followers that have been live since.
     in_sync_at: BTreeMap<NodeId, Duration>,
+    tracked_at: Duration,
 }
 
 impl CatchUp {
     pub(super) fn has_caught_up(&self, node: NodeId) -> bool {
-        self.in_sync_at.contains_key(&node)
+        self.was_in_sync_within(node, CAUGHT_UP_FOR)
+    }
+
+    pub(super) fn was_in_sync_within(&self, node: NodeId, time: Duration) -> bool {
+        self.in_sync_at.get(&node).is_some_and(|at| self.tracked_at < *at + time)
     }
 }
 
@@ -38,7 +44,8 @@ impl<W> Driver<W> {
         self.catch_up.history.push_back(self.applied());
         let holds_oldest = |node: &NodeId| self.holds(*node, &self.catch_up.history[0]);
         let (in_sync, now) = (Vec::from_iter(live.iter().copied().filter(holds_oldest)), self.env.mono());
-        self.catch_up.in_sync_at.retain(|node, at| live.contains(node) && now < *at + CAUGHT_UP_FOR);
+        self.catch_up.in_sync_at.retain(|node, _| live.contains(node));
+        self.catch_up.tracked_at = now;
         self.catch_up.in_sync_at.extend(in_sync.iter().map(|node| (*node, now)));
         self.shared.liveness.set_in_sync(in_sync);
     }

@@ -13,7 +13,7 @@ use storage::engine::RangeId;
 
 use super::{Driver, PlantedBug};
 use crate::group::Group;
-use crate::limits::{MAX_KEPT_BYTES, TELL_FULL_EVERY};
+use crate::limits::{LOW_DISK_KEEP_LOG_FOR, MAX_KEPT_BYTES, TELL_FULL_EVERY};
 use crate::transport::{Frame, Line};
 use crate::{NodeId, Result};
 
@@ -31,7 +31,7 @@ pub(super) struct Lines {
 enum KeepFor {
     All,
     Live,
-    CaughtUp,
+    RecentlyInSync,
     Nobody,
 }
 
@@ -49,6 +49,12 @@ impl<W> Driver<W> {
             (log.pressure(), log.stats().bytes)
         };
         let was_full = std::mem::take(&mut self.timers.lacks_room);
+        let kept = |group: &Group<W>| {
+            self.log
+                .lock()
+                .bytes_after(group.range, self.needed_from(group, KeepFor::All).min(group.last_index()))
+        };
+        let frees_space = self.disk.is_worth_releasing(self.groups.values().map(kept).sum());
         self.take_own_line();
         self.pass_line();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
@@ -60,9 +66,9 @@ impl<W> Driver<W> {
                 _ if group.is_only_voter() => u64::MAX,
                 _ => self.lines.reached.get(&range).copied().unwrap_or(0),
             };
-            let keep_for = match pressed.contains(&range) || self.disk.is_tight {
+            let keep_for = match pressed.contains(&range) || self.disk.is_tight && frees_space {
                 _ if was_full || bytes > MAX_KEPT_BYTES => KeepFor::Nobody,
-                _ if self.disk.is_low() => KeepFor::CaughtUp,
+                _ if self.disk.is_low() && frees_space => KeepFor::RecentlyInSync,
                 true => KeepFor::Live,
                 false => KeepFor::All,
             };
@@ -119,7 +125,7 @@ impl<W> Driver<W> {
         let counts = |(node, _): &(NodeId, u64)| match keep_for {
             KeepFor::All => true,
             KeepFor::Live => self.is_live(*node) || self.transfers.contains_key(node),
-            KeepFor::CaughtUp => self.catch_up.has_caught_up(*node),
+            KeepFor::RecentlyInSync => self.catch_up.was_in_sync_within(*node, LOW_DISK_KEEP_LOG_FOR),
             KeepFor::Nobody => false,
         };
         let in_snapshot =

@@ -3,7 +3,7 @@
 //! | The disk | Then |
 //! |---|---|
 //! | is *tight*: the log takes more than is left | the node checkpoints after each segment, and keeps no log for nodes that are down |
-//! | is *low*: the `reserve` is released | it keeps log only for followers that have caught up, and transfers its leadership if it can |
+//! | is *low*: the `reserve` is released | it keeps log only for followers that were in sync lately, and transfers its leadership if it can |
 //! | is low on the leader, or on a voter that it needs | the leader rejects batches that add rows |
 //! | has rejected a write on a voter that the leader needs | the leader rejects all batches: they could only wait |
 //!
@@ -54,6 +54,11 @@ impl DiskState {
 
     pub(super) fn is_low(&self) -> bool {
         self.low_since.is_some()
+    }
+
+    /// Of log that replicas lack. They would need a snapshot, for which disks as full as this one have no room.
+    pub(super) fn is_worth_releasing(&self, bytes: u64) -> bool {
+        self.reserve.as_ref().is_some_and(|reserve| bytes > reserve.bytes() / 4)
     }
 
     pub(super) fn admits(&self, command: &Command) -> bool {

@@ -31,7 +31,7 @@ pub(super) struct Timers {
     /// The log has refused something since it was cut last.
     pub(super) lacks_room: bool,
     ticked_at: Option<Duration>,
-    follow_up_at: Duration,
+    pub(super) follow_up_at: Duration,
 }
 
 impl<W> Driver<W> {

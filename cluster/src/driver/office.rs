@@ -136,6 +136,7 @@ impl<W> Driver<W> {
         }
         self.catch_up = Default::default();
         self.shared.liveness.set_in_sync(vec![]);
+        self.timers.follow_up_at = Duration::ZERO;
         self.watch_disks_of_voters();
         self.name_spares();
         self.shared.liveness.serve(Some(lease));

@@ -3,7 +3,7 @@
 use cluster::keys::FIRST_DATA;
 use cluster::{Leader, ProposeError};
 use storage::Ts;
-use storage::engine::{Space, WriteBatch};
+use storage::engine::{Engine as _, Space, WriteBatch};
 use storage::key::table_prefix;
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 use storage::vfs::Faults;
@@ -54,4 +54,23 @@ fn a_leader_whose_disk_alone_is_full_transfers_its_leadership() {
     fill(&all[at]);
     run(first.lease().ended());
     comes("a commit", || put(&leader(&all).1, TABLE, ROW).ok());
+}
+
+#[test]
+fn a_follower_that_restarts_beside_full_disks_needs_no_snapshot() {
+    let mut all = three([NEW; 3]);
+    let (at, leader) = leader(&all);
+    // Nearly a segment, which all hold.
+    (0..14).for_each(|_| put(&leader, CATALOG, ROW).unwrap());
+    let away = (at + 1) % 3;
+    run(all[away].node().reach(leader.engine().ranges().unwrap())).unwrap();
+    all[away].stop();
+    comes("its silence", || leader.followers().values().any(|follower| !follower.is_live).then_some(()));
+    (0..4).for_each(|_| put(&leader, CATALOG, ROW).unwrap());
+    fill(&all[at]);
+    comes("a checkpoint", || (leader.metrics().checkpoints > 0).then_some(()));
+    put(&leader, CATALOG, ROW).unwrap();
+    all[away].start(NEW, None).unwrap();
+    comes("its place", || all[away].node().is_settled().then_some(()));
+    assert_eq!(all[away].node().metrics().snapshots_installed, 0);
 }
