@@ -35,12 +35,12 @@ groups:
           summary: "The lease of {{ $labels.job }} has changed more than 5 times in 15 minutes."
           action: "Look for a disk that hangs, a machine that swaps, or lost packets between the nodes."
       - alert: PhantomDBReplicationLags
-        expr: "max by (job, node) (phantomdb_replication_lag_entries) > 10000"
-        for: 10m
+        expr: "min by (job, node) (phantomdb_replication_caught_up) == 0"
+        for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.node }} of {{ $labels.job }} lacks {{ $value }} entries of the log."
+          summary: "Node {{ $labels.node }} of {{ $labels.job }} has not caught up with the leader's log."
           action: "Check its disk and its network. Do not restart other nodes until it has caught up."
       - alert: PhantomDBDiskAlmostFull
         expr: "phantomdb_disk_free_bytes / phantomdb_disk_total_bytes < 0.1"
