@@ -79,7 +79,15 @@ impl World {
         let is_large = |world: &World| {
             world.nodes().iter().any(|node| world.hosts[node].vfs.used() + RESERVE_BYTES > SMALL_DISK_BYTES)
         };
-        self.wait(OUTAGE, |world| is_large(world).then(|| "a log is not truncated".to_owned()))?;
+        let deadline = self.now + OUTAGE;
+        while is_large(self) {
+            if self.now > deadline {
+                return Err("checkpoints do not truncate a log".to_owned());
+            }
+            let running: Vec<_> = self.processes().map(|process| process.pid).collect();
+            running.into_iter().for_each(|pid| self.checkpoint(pid));
+            self.run_for(100 * MS)?;
+        }
         let away = self.any_voter()?;
         self.end(away, Ending::Clean, OUTAGE)?;
         for node in self.nodes() {
