@@ -237,7 +237,10 @@ impl Listener {
             .await,
         );
         let mut socket = Socket::relayed(stream);
-        let Some(leading) = self.shared.role.leading().filter(|leading| !leading.is_leaving()) else {
+        // A node that was elected again would otherwise resume the session twice, and refuse the stream that counts.
+        let is_meant = |term: cluster::Term| arrival.term.is_none_or(|meant| meant >= term.0);
+        let leading = self.shared.role.leading();
+        let Some(leading) = leading.filter(|it| !it.is_leaving() && is_meant(it.lease.term())) else {
             return leave(&mut socket).await.map(|()| None);
         };
         let visitor = Visitor::new(socket, Input::default(), Vec::with_capacity(1024), arrival);

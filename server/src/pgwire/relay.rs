@@ -196,7 +196,7 @@ impl Up {
 impl Known {
     fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &Pass) {
         self.has_spoken = true;
-        let Arrival { origin, want, cancels } = &mut visitor.arrival;
+        let Arrival { origin, want, cancels, .. } = &mut visitor.arrival;
         match sifted {
             Sifted::Message => self.rest = None,
             Sifted::Fatal => (self.rest, self.has_failed) = (None, true),

@@ -98,11 +98,15 @@ pub(super) struct Arrival {
     pub(super) want: Want,
     /// Requests that have come while the client's statement waited for a leader: one may mean it (`cancel`).
     pub(super) cancels: Vec<CancelKey>,
+    /// The term whose leader the relay means; older versions do not name it. The relay drops the stream when it hears of a
+    /// later term, and opens another.
+    #[serde(default)]
+    pub(super) term: Option<u64>,
 }
 
 impl Arrival {
     pub(super) fn new(origin: Origin, want: Want) -> Arrival {
-        Arrival { origin, want, cancels: vec![] }
+        Arrival { origin, want, cancels: vec![], term: None }
     }
 
     pub(super) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {

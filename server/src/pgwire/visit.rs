@@ -127,6 +127,7 @@ impl Visitor {
             stream = shared.trunks.open(shared.role.node.net.as_ref()?, leader, term) => stream?,
             () = &mut replaced => return None,
         };
+        self.arrival.term = Some(term.0);
         tokio::select! {
             written = self.arrival.write(&mut stream) => written.ok()?,
             () = &mut replaced => return None,
