@@ -48,5 +48,7 @@ async fn a_reader_that_comes_late_gets_the_audit_and_is_told_of_the_loss() {
     assert!(lines.iter().any(|line| line.contains(" audit: ") && line.contains("CREATE ROLE late")));
     let told = lines.iter().rfind(|line| line.contains("lines of the log were dropped")).unwrap();
     let dropped: usize = told.rsplit_once("total=").unwrap().1.parse().unwrap();
-    assert_eq!(lines.iter().filter(|line| line.contains(" statement: ")).count() + dropped, 701);
+    let statements = lines.iter().filter(|line| line.contains(" statement: ")).count();
+    // The few lines of the shutdown are dropped too if they come before the reader has made room.
+    assert!((701..=705).contains(&(statements + dropped)), "{statements} written, {dropped} dropped");
 }
