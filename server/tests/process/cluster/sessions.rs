@@ -236,6 +236,24 @@ async fn a_session_that_has_missed_a_leader_does_not_resume() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn idle_sessions_survive_a_leader_that_restarts_before_the_election() {
+    let mut nodes = Nodes::three(INSECURE).await;
+    // One of three elections is won by the old leader.
+    for _ in 0..6 {
+        let [leader, follower, _] = nodes.parts().await;
+        let clients = futures::future::join_all((0..20).map(|_| nodes.client(follower))).await;
+        nodes.kill(leader);
+        nodes.start(leader);
+        nodes.leader().await;
+        for client in &clients {
+            assert_eq!(value(client, "SELECT 1").await, "1");
+        }
+        let log = nodes.running[&leader].log();
+        assert!(!log.contains("session ended"), "a session was resumed twice:\n{log}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_clients_of_a_follower_that_is_silent_lose_their_locks_and_sessions() {
     let nodes = Nodes::three(INSECURE).await;
     let [leader, follower, _] = nodes.parts().await;
