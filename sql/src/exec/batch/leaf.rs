@@ -13,7 +13,6 @@ use crate::plan::{TableRead, TableSize};
 use crate::resources::error::{from_df, to_df};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
-use async_trait::async_trait;
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::Session;
@@ -27,6 +26,7 @@ use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr, create_phys
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
+use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::fmt;
 use std::sync::Arc;
@@ -132,7 +132,6 @@ pub(super) struct Leaf {
     pub(super) env: Arc<QueryEnv>,
 }
 
-#[async_trait]
 impl TableProvider for Leaf {
     fn schema(&self) -> SchemaRef {
         schema_of(&self.columns)
@@ -150,12 +149,33 @@ impl TableProvider for Leaf {
         Ok(vec![taken; filters.len()])
     }
 
-    async fn scan(
+    fn scan<'a: 'f, 'b: 'f, 'c: 'f, 'd: 'f, 'f>(
+        &'a self,
+        state: &'b dyn Session,
+        projection: Option<&'c Vec<usize>>,
+        filters: &'d [Expr],
+        _limit: Option<usize>,
+    ) -> BoxFuture<'f, DfResult<Arc<dyn ExecutionPlan>>> {
+        self.boxed_scan(state, projection, filters)
+    }
+}
+
+impl Leaf {
+    /// Apart from `scan` for the compiler's sake: see `Planner::boxed_plan`.
+    fn boxed_scan<'f>(
+        &'f self,
+        state: &'f dyn Session,
+        projection: Option<&'f Vec<usize>>,
+        filters: &'f [Expr],
+    ) -> BoxFuture<'f, DfResult<Arc<dyn ExecutionPlan>>> {
+        Box::pin(self.plan_scan(state, projection, filters))
+    }
+
+    async fn plan_scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,
         filters: &[Expr],
-        _limit: Option<usize>,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let all = (0..self.columns.len()).collect();
         let kept = projection.cloned().unwrap_or(all);

@@ -16,7 +16,6 @@ use crate::resources::Engine;
 use crate::resources::engine::{Batches, Threads};
 use crate::resources::error::from_df;
 use crate::resources::threads::Priority;
-use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::context::QueryPlanner;
@@ -25,6 +24,7 @@ use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext
 use datafusion::logical_expr::{LogicalPlan, UserDefinedLogicalNode};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -70,13 +70,28 @@ pub(crate) struct Planner {
     inner: Option<SessionState>,
 }
 
-#[async_trait]
 impl QueryPlanner for Planner {
-    async fn create_physical_plan(
-        &self,
-        logical: &LogicalPlan,
-        state: &dyn Session,
-    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+    fn create_physical_plan<'a: 'f, 'b: 'f, 'c: 'f, 'f>(
+        &'a self,
+        logical: &'b LogicalPlan,
+        state: &'c dyn Session,
+    ) -> BoxFuture<'f, DfResult<Arc<dyn ExecutionPlan>>> {
+        self.boxed_plan(logical, state)
+    }
+}
+
+impl Planner {
+    /// Under the lifetime bounds of an `async_trait` method rustc does not cache that a type is `Send`, and proves it for
+    /// all plan types over and over. So the future is boxed here, where there are no such bounds.
+    fn boxed_plan<'f>(
+        &'f self,
+        logical: &'f LogicalPlan,
+        state: &'f dyn Session,
+    ) -> BoxFuture<'f, DfResult<Arc<dyn ExecutionPlan>>> {
+        Box::pin(self.plan(logical, state))
+    }
+
+    async fn plan(&self, logical: &LogicalPlan, state: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Extensions {
             inner: self.inner.clone(),
         })]);
@@ -89,16 +104,36 @@ struct Extensions {
     inner: Option<SessionState>,
 }
 
-#[async_trait]
 impl ExtensionPlanner for Extensions {
-    async fn plan_extension(
+    fn plan_extension<'a: 'f, 'b: 'f, 'c: 'f, 'd: 'f, 'e: 'f, 'g: 'f, 'h: 'f, 'i: 'f, 'f>(
+        &'a self,
+        _: &'b dyn PhysicalPlanner,
+        node: &'c dyn UserDefinedLogicalNode,
+        _: &'d [&'e LogicalPlan],
+        inputs: &'g [Arc<dyn ExecutionPlan>],
+        state: &'h dyn Session,
+        _: &'i PhysicalPlanningContext,
+    ) -> BoxFuture<'f, DfResult<Option<Arc<dyn ExecutionPlan>>>> {
+        self.boxed_plan(node, inputs, state)
+    }
+}
+
+impl Extensions {
+    /// See `Planner::boxed_plan`.
+    fn boxed_plan<'f>(
+        &'f self,
+        node: &'f dyn UserDefinedLogicalNode,
+        inputs: &'f [Arc<dyn ExecutionPlan>],
+        state: &'f dyn Session,
+    ) -> BoxFuture<'f, DfResult<Option<Arc<dyn ExecutionPlan>>>> {
+        Box::pin(self.plan(node, inputs, state))
+    }
+
+    async fn plan(
         &self,
-        _: &dyn PhysicalPlanner,
         node: &dyn UserDefinedLogicalNode,
-        _: &[&LogicalPlan],
         inputs: &[Arc<dyn ExecutionPlan>],
         state: &dyn Session,
-        _: &PhysicalPlanningContext,
     ) -> DfResult<Option<Arc<dyn ExecutionPlan>>> {
         let [input] = inputs else { return Ok(None) };
         let state = self.inner.as_ref().map_or(state, |inner| inner as &dyn Session);
