@@ -24,13 +24,13 @@ pub(crate) use outlook::Outlook;
 use crate::catalog::CatalogSnapshot;
 use crate::kernels::random::Random;
 use crate::privilege::object::require_schema;
-use crate::settings::{Origins, ReadFrom, Tracking, split_identifiers};
+use crate::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
 use crate::shared::activity::Activity;
 use crate::shared::{NodeView, Sessions};
 use crate::types::format::OutputFormat;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
-use effects::Effects;
+use effects::{CurrentCache, Effects};
 use kept::Kept;
 use locks::SessionLocks;
 use sequences::SessionSequences;
@@ -56,6 +56,7 @@ pub struct SessionInfo {
     pub behalf: Behalf,
     /// While a function runs that has changed settings: the version of `effects` that this is, and what it began as.
     pub changed_from: Option<(u64, Arc<SessionInfo>)>,
+    pub current_cache: CurrentCache,
     /// Schemas of `search_path` that exist, in order, without the implicit `pg_catalog`.
     pub search_path: Arc<[Oid]>,
     /// Start of the transaction, microseconds since 2000-01-01 UTC: `now()`.
@@ -85,7 +86,7 @@ pub struct SessionInfo {
     /// Advisory locks, held and asked for.
     pub locks: Arc<SessionLocks>,
     /// Every setting by lower-case name, for `current_setting` and `pg_settings`.
-    pub settings: Arc<std::collections::HashMap<String, String>>,
+    pub settings: Arc<SettingsSnapshot>,
     pub origins: Origins,
     /// The step of a saga that the statement belongs to.
     pub saga: Option<Arc<RunningStep>>,
@@ -127,6 +128,7 @@ impl SessionInfo {
             superuser: false,
             behalf: Behalf::Session,
             changed_from: None,
+            current_cache: CurrentCache::default(),
             search_path: Arc::from([Oid::PUBLIC]),
             transaction_start: 0,
             statement_start: 0,
@@ -198,14 +200,14 @@ impl SessionInfo {
     /// that they stand in goes out.
     pub async fn settle(&self) -> crate::Result<()> {
         self.nap.wait().await;
-        self.locks.settle(self.lock_timeout).await
+        self.locks.settle(self.lock_timeout()).await
     }
 }
 
 /// The schemas of `search_path` that exist and that a role may use.
 pub(crate) fn schemas_of(
     catalog: &CatalogSnapshot,
-    settings: &std::collections::HashMap<String, String>,
+    settings: &SettingsSnapshot,
     role: Oid,
     role_name: &str,
 ) -> Arc<[Oid]> {

@@ -4,7 +4,7 @@
 //! - `value`: text to canonical value and back (units, booleans, enums), with PostgreSQL's messages.
 //! - `check`: the settings whose values mean something to this server, and those it must refuse.
 //! - `live`: the picture of settings in typed form that the hot paths read, with `log` and `tracking`.
-//! - `image`: the values, for another node.
+//! - `image`: the values, for another node; `snapshot`: for a running statement.
 //! - `defaults`: what the operator has chosen for all clients.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
@@ -19,6 +19,7 @@ mod image;
 mod list;
 mod live;
 mod log;
+mod snapshot;
 mod tracking;
 mod value;
 
@@ -32,10 +33,11 @@ pub(crate) use list::joined;
 pub use live::{Keepalive, Live, NoticeLevel, ReadFrom};
 pub(crate) use live::{isolation, notice_level, split_identifiers};
 pub use log::{ErrorLevel, Logging, Statements};
+pub use snapshot::SettingsSnapshot;
 pub use tracking::{Track, Tracking};
 
 /// Takes an accepted value over into pictures of settings: the typed one, and the one by lower-case name.
-pub(super) fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut HashMap<String, String>) {
+pub(super) fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut SettingsSnapshot) {
     let known = find(name).map(SettingId::definition);
     let accepted = known.and_then(|known| Some((known, check::accept(known, value).ok()?)));
     let value = match accepted {
@@ -45,7 +47,7 @@ pub(super) fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut Ha
         }
         None => value.to_owned(),
     };
-    shown.insert(name.to_lowercase(), value);
+    shown.set(name.to_lowercase(), value);
 }
 
 /// PostgreSQL's spelling of booleans.
@@ -114,7 +116,7 @@ pub struct Settings {
     changed: Vec<SettingId>,
     /// What the client was told last.
     told: BTreeMap<SettingId, String>,
-    pictured: Option<Arc<HashMap<String, String>>>,
+    pictured: Option<Arc<SettingsSnapshot>>,
     /// Counts changes of `base` and of the layer that stays.
     lasting: u64,
 }
@@ -325,7 +327,7 @@ impl Settings {
     }
 
     /// Every setting by lower-case name, as SHOW prints it.
-    pub fn picture(&mut self) -> Arc<HashMap<String, String>> {
+    pub fn picture(&mut self) -> Arc<SettingsSnapshot> {
         if let Some(map) = &self.pictured {
             return map.clone();
         }
@@ -336,7 +338,7 @@ impl Settings {
         for layer in self.all_layers() {
             map.extend(layer.custom.iter().map(|(k, v)| (k.clone(), v.clone())));
         }
-        let map = Arc::new(map);
+        let map = Arc::new(SettingsSnapshot::new(map));
         self.pictured = Some(map.clone());
         map
     }

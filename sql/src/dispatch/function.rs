@@ -35,6 +35,8 @@ pub(crate) async fn call_function(
     args: Vec<Datum>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Values> {
+    // An advisory lock that an earlier call has asked for may be what protects this one.
+    cx.info.settle().await?;
     if function == Oid::PG_SEQUENCE_LAST_VALUE {
         return last_value(&args, cx).await.map(one);
     }

@@ -54,6 +54,15 @@ impl<'a> CallContext<'a> {
         CallContext { session, fmt: &session.format, catalog, users: None, around: None }
     }
 
+    /// Runs `work` under the settings and the role that earlier calls of the statement have left.
+    #[inline]
+    pub(super) fn with_current<T>(&self, work: impl FnOnce(&CallContext<'_>) -> T) -> T {
+        match self.session.updated(self.catalog) {
+            None => work(self),
+            Some(session) => work(&CallContext { session: &session, fmt: &session.format, ..*self }),
+        }
+    }
+
     /// Lets the session call a function of the user.
     pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
         let users = self.users;

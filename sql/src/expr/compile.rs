@@ -6,7 +6,7 @@ use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
     RowCompareOp, SPREAD, Subscript,
 };
-use crate::registry::Registry;
+use crate::registry::{Registry, Volatility};
 use crate::types::scalar::is_oid_like;
 use crate::types::{Coercion, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, kernels};
@@ -234,6 +234,7 @@ fn relabel(node: Node, from: Oid, to: Oid) -> Node {
     let callee = Callee {
         run: Builtin::Kernel(kernels::cast::relabel),
         strict: true,
+        is_immutable: true,
         args: Box::new([from]),
         result: to,
     };
@@ -253,7 +254,8 @@ fn callee<'e>(function: Oid, args: impl IntoIterator<Item = &'e Expr>, result: O
     let args = args.into_iter().map(|e| e.ty.oid).collect();
     // A null array or element is a value to an assignment.
     let stores = matches!(function, ARRAY_STORE | JSONB_STORE | HSTORE_STORE);
-    Ok(Callee { run, strict: row.is_none_or(|p| p.strict) && !stores, args, result })
+    let is_immutable = row.is_none_or(|p| p.volatility == Volatility::Immutable);
+    Ok(Callee { run, strict: row.is_none_or(|p| p.strict) && !stores, is_immutable, args, result })
 }
 
 fn not_here(what: &str, expr: &Expr) -> SqlError {

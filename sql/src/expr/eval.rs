@@ -23,6 +23,7 @@ pub struct EvalContext<'a> {
 pub(super) struct Callee {
     pub(super) run: Builtin<Datum>,
     pub(super) strict: bool,
+    pub(super) is_immutable: bool,
     /// Actual argument and result types.
     pub(super) args: Box<[Oid]>,
     pub(super) result: Oid,
@@ -30,7 +31,8 @@ pub(super) struct Callee {
 
 impl Callee {
     fn invoke(&self, cx: &EvalContext<'_>, args: &[Datum]) -> Result<Datum> {
-        self.run.call(&cx.call, cx.call.kernel(&self.args, self.result), args)
+        let run = |call: &CallContext<'_>| self.run.call(call, call.kernel(&self.args, self.result), args);
+        if self.is_immutable { run(&cx.call) } else { cx.call.with_current(run) }
     }
 }
 
@@ -288,7 +290,9 @@ impl Evaluation<'_, '_> {
                 }
                 _ => Ok(Datum::Null),
             },
-            Node::Session(value) => Ok(special::session_value(*value, &self.cx.call)),
+            Node::Session(value) => {
+                Ok(self.cx.call.with_current(|call| special::session_value(*value, call)))
+            }
         }
     }
 
@@ -327,11 +331,13 @@ impl Evaluation<'_, '_> {
             return Ok(Datum::Null);
         }
         let mut text = Vec::with_capacity(32);
-        let io = self.cx.call.io();
-        io.output(from, &value, &mut text);
-        let text =
-            String::from_utf8(text).map_err(|_| SqlError::internal("output function gave invalid text"))?;
-        io.input(to, &text)
+        self.cx.call.with_current(|call| {
+            let io = call.io();
+            io.output(from, &value, &mut text);
+            let text = String::from_utf8(text)
+                .map_err(|_| SqlError::internal("output function gave invalid text"))?;
+            io.input(to, &text)
+        })
     }
 
     /// AND (`stop` = false) and OR (`stop` = true) in three-valued logic, left to right.

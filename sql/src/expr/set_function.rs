@@ -106,11 +106,11 @@ impl SetFunction {
                 let rows = if returns_set { 0 } else { 1 };
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
             }
-            Kind::Set { ref run, .. } => {
+            Kind::Set { ref run, .. } => eval.call.with_current(|call| {
                 let kernel =
-                    KernelContext { columns: &self.columns, ..eval.call.kernel(&self.types, self.result) };
-                run.call(&eval.call, kernel, &args)
-            }
+                    KernelContext { columns: &self.columns, ..call.kernel(&self.types, self.result) };
+                run.call(call, kernel, &args)
+            }),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! What functions ask of their session: kernels change nothing themselves. The session does it when the statement is
-//! done; until then the statements of a function's body see its settings through `SessionInfo::current`.
+//! done; until then later calls, and the statements of a function's body, see its settings through `SessionInfo::current`.
 
 use super::behalf::Behalf;
 use super::role::NONE;
@@ -8,9 +8,8 @@ use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use crate::error::Notice;
 use crate::privilege::member::is_superuser;
-use crate::settings::{Live, take_over};
+use crate::settings::{Live, SettingsSnapshot, take_over};
 use crate::words::Ending;
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -53,6 +52,8 @@ struct Asked {
     others: Vec<Effect>,
     /// The versions that there were.
     versions: u64,
+    /// Those up to this one belong to statements that have ended.
+    adopted: u64,
     /// What a procedure has committed.
     committed: Mark,
 }
@@ -103,7 +104,7 @@ impl Effects {
         self.has_settings.store(false, Ordering::Release);
         let versions = asked.versions;
         let Asked { now, others, .. } =
-            std::mem::replace(&mut *asked, Asked { versions, ..Asked::default() });
+            std::mem::replace(&mut *asked, Asked { versions, adopted: versions, ..Asked::default() });
         now.settings.into_iter().map(Effect::Setting).chain(others).collect()
     }
 
@@ -152,32 +153,72 @@ impl Effects {
     }
 }
 
+/// What `SessionInfo::updated` has made last. A copy of the session may be changed, so it begins without.
+#[derive(Debug, Default)]
+pub struct CurrentCache(parking_lot::Mutex<Option<(u64, Arc<SessionInfo>)>>);
+
+impl Clone for CurrentCache {
+    fn clone(&self) -> CurrentCache {
+        CurrentCache::default()
+    }
+}
+
 impl SessionInfo {
     /// Whether this is what `current` would answer.
     pub(crate) fn is_current(&self) -> bool {
-        match &self.changed_from {
-            None if !self.effects.has_settings.load(Ordering::Acquire) => true,
-            from => self.effects.asked.lock().now.version == from.as_ref().map_or(0, |(seen, _)| *seen),
+        if !self.effects.has_settings.load(Ordering::Acquire) {
+            return true;
         }
+        let asked = self.effects.asked.lock();
+        asked.now.version == self.origin(&asked).map_or(0, |(seen, _)| *seen)
+    }
+
+    /// `changed_from`, unless the session has adopted those changes: a cursor can outlive the statement that made them.
+    fn origin(&self, asked: &Asked) -> Option<&(u64, Arc<SessionInfo>)> {
+        self.changed_from.as_ref().filter(|(seen, _)| *seen > asked.adopted)
     }
 
     /// The session as the statement's functions have left it by now.
     pub(crate) fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
-        let (seen, base) = self.changed_from.as_ref().map_or((0, self), |(seen, base)| (*seen, base));
-        let asked = self.effects.asked.lock();
-        if asked.now.version == seen {
-            return self.clone();
+        if self.is_current() { self.clone() } else { self.after(&self.effects.asked.lock(), catalog) }
+    }
+
+    /// The same for one call of many; `None` if that is this one.
+    pub(crate) fn updated(&self, catalog: &CatalogSnapshot) -> Option<Arc<SessionInfo>> {
+        if self.is_current() {
+            return None;
         }
+        let (asked, mut cached) = (self.effects.asked.lock(), self.current_cache.0.lock());
+        cached.take_if(|(version, _)| *version != asked.now.version);
+        Some(cached.get_or_insert_with(|| (asked.now.version, self.after(&asked, catalog))).1.clone())
+    }
+
+    fn after(&self, asked: &Asked, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+        let own = || Arc::new(SessionInfo { changed_from: None, ..self.clone() });
+        let base = self.origin(asked).map_or_else(own, |(_, base)| base.clone());
         if asked.now.settings.is_empty() {
-            return base.clone();
+            return base;
         }
-        let changed = SessionInfo::clone(base).changed(&asked.now.settings, catalog);
-        Arc::new(SessionInfo { changed_from: Some((asked.now.version, base.clone())), ..changed })
+        let changed = SessionInfo::clone(&base).changed(&asked.now.settings, catalog);
+        Arc::new(SessionInfo { changed_from: Some((asked.now.version, base)), ..changed })
+    }
+
+    /// How long to wait for a lock, also after a `set_config` of this statement.
+    pub(crate) fn lock_timeout(&self) -> Option<std::time::Duration> {
+        if self.is_current() {
+            return self.lock_timeout;
+        }
+        let asked = self.effects.asked.lock();
+        let mut live = Live { lock_timeout: self.lock_timeout, ..Live::default() };
+        for change in asked.now.settings.iter().filter(|it| it.name.eq_ignore_ascii_case("lock_timeout")) {
+            take_over(&change.name, &change.value, &mut live, &mut SettingsSnapshot::default());
+        }
+        live.lock_timeout
     }
 
     /// The session after these changes.
     pub(crate) fn changed(mut self, changes: &[SettingChange], catalog: &CatalogSnapshot) -> SessionInfo {
-        let mut shown = HashMap::clone(&self.settings);
+        let mut shown = SettingsSnapshot::clone(&self.settings);
         let mut live =
             Live { format: self.format.clone(), lock_timeout: self.lock_timeout, ..Live::default() };
         for change in changes {
@@ -189,7 +230,7 @@ impl SessionInfo {
         if self.behalf == Behalf::Session {
             self.superuser = is_superuser(catalog, self.role);
             let superuser = if self.superuser { "on" } else { "off" };
-            shown.insert("is_superuser".to_owned(), superuser.to_owned());
+            shown.set("is_superuser".to_owned(), superuser.to_owned());
         }
         self.search_path = schemas_of(catalog, &shown, self.role, &self.role_name);
         (self.format, self.lock_timeout, self.settings) = (live.format, live.lock_timeout, Arc::new(shown));

@@ -108,6 +108,7 @@ impl Session {
             superuser: start.superuser,
             behalf: Behalf::Session,
             changed_from: None,
+            current_cache: Default::default(),
             search_path: Arc::from(vec![Oid::PUBLIC]),
             transaction_start: 0,
             statement_start: 0,

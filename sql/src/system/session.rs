@@ -97,7 +97,7 @@ fn type_is_visible(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(cx.names().type_is_visible(oid).map_or(Datum::Null, Datum::Bool))
 }
 
-/// Checks the value and asks for the change; the session makes it when the statement is done.
+/// Checks the value and asks for the change: later calls see it at once, and the session adopts it after the statement.
 fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     if args[0].is_null() {
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name"));

@@ -8,12 +8,12 @@ use crate::expr::{CallContext, Compiled};
 use crate::info::Outlook;
 use crate::parse::plpgsql::program::Program;
 use crate::parse::plpgsql::program::Reading;
+use crate::settings::SettingsSnapshot;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -65,7 +65,7 @@ struct Caller {
     numbers: (i32, Oid, u32),
     catalog: Weak<crate::memo::Memo<Oid>>,
     search_path: Arc<[Oid]>,
-    settings: Arc<HashMap<String, String>>,
+    settings: Arc<SettingsSnapshot>,
 }
 
 impl<T> Forms<T> {
