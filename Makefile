@@ -40,6 +40,7 @@ MIXED_ARGS ?=
 DOCUMENT_ARGS ?=
 COLUMNAR_ARGS ?=
 NESTED_ARGS ?=
+SQL_DIFF_ARGS ?= --cases 15000
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
@@ -57,7 +58,7 @@ OLDER      ?=
 .PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
-.PHONY: bench-events bench-mixed bench-documents columnar-diff nested-diff test-nested
+.PHONY: bench-events bench-mixed bench-documents columnar-diff sql-diff nested-diff test-diff
 .PHONY: backups restore-cases partition-speed regression-page test-dumps
 .PHONY: btree-cases test-cluster failover partitions cluster-speed
 
@@ -93,6 +94,7 @@ help: ## this list
 	@echo "make bench-mixed    TPC-C alone and beside a stream of analytic queries (MIXED_ARGS=...)"
 	@echo "make bench-documents  @> over a million jsonb documents with a GIN index, beside PostgreSQL 15 (DOCUMENT_ARGS=...)"
 	@echo "make columnar-diff  100,000 generated queries from columns and from rows, under changes, DDL and kill -9 (COLUMNAR_ARGS=...)"
+	@echo "make sql-diff       200,000 generated statements and their side effects beside PostgreSQL 15 (SQL_DIFF_ARGS=...)"
 	@echo "make nested-diff    10,000 generated queries inside of queries beside PostgreSQL 15 (NESTED_ARGS=...)"
 	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
@@ -154,7 +156,7 @@ test: ## everything CI runs
 	@echo "   5 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
 	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
 	@echo "   1 min  a dump of PostgreSQL 15 with partitions, inheritance, triggers and views, there and back"
-	@echo "   1 min  generated nested queries beside PostgreSQL 15"
+	@echo "   2 min  generated statements beside PostgreSQL 15"
 	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory build
@@ -164,7 +166,7 @@ test: ## everything CI runs
 	@$(MAKE) --no-print-directory test-cluster
 	@$(MAKE) --no-print-directory test-clients
 	@$(MAKE) --no-print-directory test-dumps
-	@$(MAKE) --no-print-directory test-nested
+	@$(MAKE) --no-print-directory test-diff
 	@$(MAKE) --no-print-directory test-deploy
 	@echo "make test: passed"
 
@@ -209,11 +211,12 @@ else
 	@echo "test-dumps: skipped, $(PG_BIN)/pg_dump is not installed"
 endif
 
-test-nested:
+test-diff:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
-	$(REL)/nested-diff --binary $(PHANTOMDB) --queries 500 --seed 1
+	$(REL)/sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
+	$(REL)/sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 else
-	@echo "test-nested: skipped, $(PG_BIN)/postgres is not installed"
+	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
 endif
 
 test-deploy:
@@ -247,8 +250,11 @@ bench-documents: build
 columnar-diff: build
 	$(REL)/columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
 
+sql-diff: build
+	$(REL)/sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
+
 nested-diff: build
-	$(REL)/nested-diff --binary $(PHANTOMDB) $(NESTED_ARGS)
+	$(REL)/sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
 
 bench-cliffs: build
 	$(REL)/cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)

@@ -17,7 +17,7 @@
 //! - [`tpch`] runs TPC-H's queries on several engines; `src/bin/tpch.rs` is its program.
 //! - [`analytics`] times queries over a wide table, beside TPC-C and over documents; `src/bin/analytics.rs` runs it.
 //! - [`columnar`] compares the columnar path with the row path; `src/bin/columnar-diff.rs` runs it.
-//! - [`nested`] compares nested queries with PostgreSQL's; `src/bin/nested-diff.rs` runs it.
+//! - [`differential`] compares generated statements with PostgreSQL's; `src/bin/sql-diff.rs` runs it.
 //! - `src/bin/online-ddl.rs` builds indexes beside writers, `src/bin/ddl-speed.rs` times small definitions.
 //! - `src/bin/partitions.rs` times a table of many partitions, and PL/pgSQL in queries.
 //! - `src/bin/cliffs.rs` repeats work that leaves garbage behind, or runs a [`queue`] at a steady rate.
@@ -29,11 +29,11 @@ pub mod cancels;
 pub mod columnar;
 pub mod cpu;
 pub mod dialog;
+pub mod differential;
 pub mod failover;
 pub mod histories;
 pub mod launch;
 pub mod load;
-pub mod nested;
 pub mod pgbench;
 pub mod powercut;
 pub mod queue;
