@@ -5,13 +5,16 @@
 //! text name survives binding except for output.
 //!
 //! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes;
-//! `leak`: what may be evaluated before row security.
+//! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows.
 
 mod build;
 pub(crate) mod expand;
 mod leak;
+mod properties;
 pub(crate) mod rewrite;
 mod walk;
+
+pub(crate) use properties::{Properties, Rewrite};
 
 use crate::Oid;
 use crate::types::{Datum, TypeRef};
@@ -765,6 +768,17 @@ impl SortKey {
         match &self.expr.kind {
             ExprKind::Call { function: COLLATION_KEY | ROW_COLLATION_KEY, args, .. } => &args[0],
             _ => &self.expr,
+        }
+    }
+
+    /// As `value`, to replace it.
+    pub(crate) fn value_mut(&mut self) -> &mut Expr {
+        match self.expr {
+            Expr {
+                kind: ExprKind::Call { function: COLLATION_KEY | ROW_COLLATION_KEY, ref mut args, .. },
+                ..
+            } => &mut args[0],
+            ref mut value => value,
         }
     }
 

@@ -7,7 +7,7 @@
 //! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
 //!   `partitionwise`: joins and groups that stay within partitions.
 //! - `size`: how many rows a table gives; `cost`: which way to them an execution takes.
-//! - `key_subquery`, `order`, `explain`: what both executors go by.
+//! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
@@ -36,6 +36,7 @@ pub(crate) mod order;
 mod outline;
 mod partitionwise;
 mod portable;
+mod predicate;
 pub(crate) mod prepare;
 mod prune;
 mod pull_up;
@@ -76,10 +77,12 @@ pub use nested::{
 pub(crate) use order::{CallOrder, compare_keys, row_key};
 pub(crate) use partitionwise::{FirstRows, Partitionwise};
 pub use portable::Portable;
+pub(crate) use predicate::{conjunction, predicate_cost};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
 pub(crate) use prune::carried_to;
+pub(crate) use pull_up::pull_up;
 pub use select::SelectPlan;
 pub(crate) use select::{plan_select, sequence_calls};
 pub(crate) use size::{Contents, TableSize, rows_of, table_size};

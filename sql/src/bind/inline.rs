@@ -9,11 +9,12 @@ use super::volatility::may_change;
 use super::{Binder, NamedParam, ParamTypes};
 use crate::catalog::{FunctionArg, FunctionDescriptor};
 use crate::ir::{
-    Bound, Distinct, Expr, ExprKind, Offset, Query, Subquery, SubqueryId, SubqueryKind, rewrite,
+    Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
+    rewrite,
 };
 use crate::parse::{self, Body, only_value};
 use crate::privilege::Object;
-use crate::registry::{CastContext, Registry, Volatility};
+use crate::registry::{CastContext, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result};
@@ -101,6 +102,9 @@ impl Binder<'_> {
         {
             return Ok(None);
         }
+        if !self.can_inline(function, &query, args) {
+            return Ok(None);
+        }
         let returns = self.base_type(function.returns);
         let Some(body) = with_arguments(query, args, function.strict).transpose()? else { return Ok(None) };
         if returns.oid == Oid::RECORD || !self.can_coerce(body.ty.oid, returns.oid, CastContext::Assignment) {
@@ -120,6 +124,34 @@ impl Binder<'_> {
         let is_guarded = function.strict && !args.is_empty();
         Ok(Some(if is_guarded { unless_null(value, args.to_vec()) } else { value }))
     }
+
+    /// Whether the body in the place of the call would run as often as the call, and see the same rows.
+    fn can_inline(&self, function: &FunctionDescriptor, body: &Query, args: &[Expr]) -> bool {
+        let catalog = Some(self.catalog);
+        let has_subquery = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)));
+        let args_allow = |rewrite| args.iter().all(|arg| arg.properties(catalog).allows(rewrite));
+        if is_expression(body) && !body.targets.iter().any(|target| has_subquery(&target.expr)) {
+            // The body decides when its arguments are evaluated. PostgreSQL allows that to functions in SQL only.
+            let is_call = function.language == FunctionLanguage::PlPgSql && self.clause != Clause::Default;
+            return !is_call || args_allow(Rewrite::Prefetch);
+        }
+        // A subquery runs once for equal arguments, at the statement's snapshot.
+        Properties::of_function(function.oid, catalog).allows(Rewrite::Move)
+            && body.properties(catalog).allows(Rewrite::Move)
+            && args_allow(Rewrite::Move)
+    }
+}
+
+/// Whether a query only evaluates its select list, once.
+fn is_expression(query: &Query) -> bool {
+    query.ranges.is_empty()
+        && query.ctes.is_empty()
+        && query.set_op.is_none()
+        && query.windows.is_empty()
+        && !query.aggregated
+        && !query.targets.iter().any(|target| target.expr.returns_set())
+        && matches!(query.distinct, Distinct::No)
+        && [&query.filter, &query.having, &query.limit, &query.offset].iter().all(|part| part.is_none())
 }
 
 fn asks_session(value: &Expr) -> bool {
@@ -142,15 +174,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     let mut outputs = query.targets.iter().filter(|target| !target.junk);
     let (Some(only), None) = (outputs.next(), outputs.next()) else { return None };
     let only = only.expr.clone();
-    let returns_set = rewrite::any(&only, &|e| matches!(e.kind, ExprKind::SetCall { .. }));
-    let is_expression = query.ranges.is_empty()
-        && query.ctes.is_empty()
-        && query.set_op.is_none()
-        && query.windows.is_empty()
-        && !query.aggregated
-        && !returns_set
-        && matches!(query.distinct, Distinct::No)
-        && [&query.filter, &query.having, &query.limit, &query.offset].iter().all(|part| part.is_none());
+    let is_expression = is_expression(&query);
     let depth = u16::from(!is_expression);
     let ty = only.ty;
     let mut body = if is_expression {
@@ -174,17 +198,16 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
         Ok(())
     });
     let once = |arg: &Expr| {
-        rewrite::any(arg, &|e| match &e.kind {
-            // What the query around the call computes does not stand further in.
-            ExprKind::Subquery(_) | ExprKind::Aggregate(_) | ExprKind::Window(_) | ExprKind::Grouping(_) => {
-                depth > 0
-            }
-            ExprKind::SetCall { .. } => true,
-            ExprKind::Call { function, .. } => {
-                Registry::get().proc(*function).is_none_or(|p| p.volatility == Volatility::Volatile)
-            }
-            _ => false,
-        })
+        !arg.properties(None).allows(Rewrite::Move)
+            || rewrite::any(arg, &|e| match &e.kind {
+                // What the query around the call computes does not stand further in.
+                ExprKind::Subquery(_)
+                | ExprKind::Aggregate(_)
+                | ExprKind::Window(_)
+                | ExprKind::Grouping(_) => depth > 0,
+                ExprKind::SetCall { .. } => true,
+                _ => false,
+            })
     };
     let repeats = args.iter().zip(&uses).any(|(arg, uses)| once(arg) && (*uses != 1 || depth > 0));
     (!repeats).then_some(replaced.map(|()| body))

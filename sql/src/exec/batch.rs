@@ -9,6 +9,7 @@
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
 //!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
+//!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are asked for.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
 //!    `doubt`: what DataFusion must not conclude. `wrap`: the operator that these share.
@@ -26,6 +27,7 @@ mod column;
 pub(crate) mod columnar;
 mod decimal;
 mod decode;
+mod demand;
 mod doubt;
 mod env;
 mod explain;
@@ -42,6 +44,7 @@ mod once;
 mod physical;
 mod recursive;
 mod requests;
+mod row_program;
 mod run;
 mod scalar;
 mod scan;

@@ -3,6 +3,15 @@
 use super::{
     ColumnRef, Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Target,
 };
+use crate::types::TypeRef;
+
+impl Expr {
+    /// `CASE WHEN guard THEN self END`.
+    pub(crate) fn only_if(self, guard: &Expr) -> Expr {
+        let ty = self.ty;
+        Expr::new(ExprKind::Case { operand: None, arms: vec![(guard.clone(), self)], otherwise: None }, ty)
+    }
+}
 
 impl Target {
     /// An output column without a name.
@@ -12,6 +21,18 @@ impl Target {
 }
 
 impl Query {
+    /// A system column of a table in FROM. Under row security the query of the allowed rows gets it as one more output.
+    pub(crate) fn system_column(&mut self, range: FromIndex, mut column: i16, ty: TypeRef) -> Expr {
+        let entry = &mut self.ranges[range.0 as usize];
+        if let FromKind::Subquery { query: allowed, .. } = &mut entry.kind {
+            let inner = allowed.system_column(FromIndex(0), column, ty);
+            allowed.targets.push(Target::of(inner));
+            column = allowed.targets.len() as i16;
+            entry.columns.push(FromColumn { name: String::new(), ty, number: column });
+        }
+        Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)
+    }
+
     /// This query as the only item of FROM under `ctes`: what it reads one level up is theirs.
     pub fn under(self, ctes: Vec<Cte>) -> Query {
         let range = FromIndex(0);

@@ -8,6 +8,7 @@ use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryKind,
     Subscript,
 };
+use crate::types::Datum;
 use crate::{Result, SqlError};
 
 /// Called for every expression, operands first, with the number of queries between it and the start.
@@ -147,7 +148,7 @@ fn all<'e>(exprs: impl Iterator<Item = &'e mut Expr>, depth: u16, change: Change
 }
 
 /// The direct operands, changeable. A flat match: every kind stands once.
-fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+pub(crate) fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
     match &mut e.kind {
         ExprKind::Const(_)
         | ExprKind::Column(_)
@@ -235,4 +236,34 @@ pub(crate) fn any(e: &Expr, test: &dyn Fn(&Expr) -> bool) -> bool {
     let mut found = false;
     e.walk(&mut |e| found |= test(e));
     found
+}
+
+/// Puts the operand of a simple CASE into one of its arms.
+pub(crate) fn set_case_operand(e: &mut Expr, operand: &Expr) -> Result<()> {
+    match &mut e.kind {
+        ExprKind::CaseOperand => {
+            *e = operand.clone();
+            Ok(())
+        }
+        ExprKind::Case { operand: Some(inner), .. } => set_case_operand(inner, operand),
+        _ => children(e, &mut |child| set_case_operand(child, operand)),
+    }
+}
+
+/// EXISTS does not evaluate what cannot change whether there is a row. As in PostgreSQL, that includes volatile calls.
+pub(crate) fn simplify_exists(e: &mut Expr) {
+    let ExprKind::Subquery(subquery) = &mut e.kind else { return };
+    let query = &mut subquery.query;
+    let is_simple = matches!(subquery.kind, SubqueryKind::Exists)
+        && !query.is_grouped()
+        && query.set_op.is_none()
+        && query.windows.is_empty()
+        && query.offset.is_none()
+        && query.locking.is_empty()
+        && !query.targets.iter().any(|target| target.expr.returns_set())
+        && !query.order_by.iter().any(|key| key.expr.returns_set());
+    if is_simple {
+        query.targets.iter_mut().for_each(|target| target.expr.kind = ExprKind::Const(Datum::Null));
+        (query.order_by, query.distinct, query.with_ties) = (vec![], Distinct::No, false);
+    }
 }

@@ -25,7 +25,7 @@ pub(super) fn executor(cx: &PlanContext) -> &str {
 
 /// The path of a query: the row executor where it can, unless `phantom.executor` names one.
 pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind> {
-    pull_up(&mut query)?;
+    pull_up(&mut query, &cx.catalog)?;
     let executor = executor(cx);
     let batch = |query| PlanKind::Batch(Box::new(BatchPlan::new(query)));
     if executor == "relational" {

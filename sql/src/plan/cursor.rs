@@ -5,9 +5,7 @@ use super::choose::plan_query;
 use super::{Effort, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
-use crate::ir::{
-    Bound, ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromIndex, FromKind, Query, ROW_KEY, Target,
-};
+use crate::ir::{Bound, Distinct, FromIndex, FromKind, Query, ROW_KEY, Target};
 use crate::parse::Statement;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -50,18 +48,9 @@ pub fn prepare_cursor(
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }
 
-/// The rows that policies allow hand the key on.
 fn add_key(query: &mut Query, range: FromIndex) {
-    let (entry, ty) = (&mut query.ranges[range.0 as usize], TypeRef::of(Oid::BYTEA));
-    let mut column = ROW_KEY;
-    if let FromKind::Subquery { query: allowed, .. } = &mut entry.kind {
-        add_key(allowed, FromIndex(0));
-        column = allowed.targets.len() as i16;
-        entry.columns.push(FromColumn { name: String::new(), ty, number: column });
-    }
-    query
-        .targets
-        .push(Target::of(Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)));
+    let key = query.system_column(range, ROW_KEY, TypeRef::of(Oid::BYTEA));
+    query.targets.push(Target::of(key));
 }
 
 /// The tables of a query whose rows are theirs: one, or several if it locks them.

@@ -100,7 +100,8 @@ fn is_given(body: &CteBody) -> bool {
     }
 }
 
-fn readers(query: &Query, wanted: u32) -> usize {
+/// How many items of FROM name a WITH query of `query`.
+pub(crate) fn readers(query: &Query, wanted: u32) -> usize {
     let mut count = 0;
     query.for_each_query(0, &mut |inner, depth| {
         count += inner

@@ -136,7 +136,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
             Body::Bindable(_),
         ) => Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
             Bound::Query(mut query) => {
-                pull_up(&mut query)?;
+                pull_up(&mut query, &cx.catalog)?;
                 query
             }
             Bound::Modify(modify) => modify.query,

@@ -1,11 +1,14 @@
 //! Queries in FROM that only choose rows and compute columns become a part of the query around them: its conditions
-//! choose their keys, and what they compute is computed for the rows that are left.
+//! choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
+//! tables, so that only the rows that come out are locked.
 
-use super::select::is_one_select;
-use super::table_read::has_volatile;
+use super::nested::all_of;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
+use crate::catalog::CatalogSnapshot;
+use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, rewrite,
+    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, RowLock,
+    rewrite,
 };
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -21,94 +24,110 @@ enum Place {
 }
 
 /// Flattens a query and those inside it.
-pub(crate) fn pull_up(query: &mut Query) -> Result<()> {
+pub(crate) fn pull_up(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     let mut modifies = false;
     query.for_each_query(0, &mut |q, _| {
         modifies |= q.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_)));
     });
-    if modifies { Ok(()) } else { flatten(query) }
+    if modifies { Ok(()) } else { flatten(query, catalog) }
 }
 
-fn flatten(query: &mut Query) -> Result<()> {
+fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     for cte in &mut query.ctes {
         if let CteBody::Query(body) = &mut cte.body {
-            flatten(body)?;
+            flatten(body, catalog)?;
         }
     }
     for entry in &mut query.ranges {
         if let FromKind::Subquery { query: inner, .. } = &mut entry.kind {
-            flatten(inner)?;
+            flatten(inner, catalog)?;
         }
     }
     if let Some(set_op) = &mut query.set_op {
-        flatten(&mut set_op.left)?;
-        flatten(&mut set_op.right)?;
+        flatten(&mut set_op.left, catalog)?;
+        flatten(&mut set_op.right, catalog)?;
     }
-    rewrite::query(query, 0, &mut |e, at| match &mut e.kind {
-        ExprKind::Subquery(subquery) if at == 0 => flatten(&mut subquery.query),
-        _ => Ok(()),
+    rewrite::query(query, 0, &mut |e, at| {
+        rewrite::simplify_exists(e);
+        match &mut e.kind {
+            ExprKind::Subquery(subquery) if at == 0 => flatten(&mut subquery.query, catalog),
+            _ => Ok(()),
+        }
     })?;
-    if query.set_op.is_some() || !query.locking.is_empty() || !query.samples.is_empty() {
+    if query.set_op.is_some() || !query.samples.is_empty() {
         return Ok(());
+    }
+    if query.locking.iter().any(|lock| is_subquery(query, lock.range) && is_read_whole(query, lock.range)) {
+        expand_ranges(query)?;
     }
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
-        if place == Some(Place::Free) {
-            push_leakproof(query, range)?;
-        }
-        if let Some(place) = place.filter(|place| fits(query, range, *place)) {
-            let first_new = query.ranges.len() as u32;
+
+        if let Some(place) = place.filter(|place| fits(query, range, *place, catalog)) {
             merge(query, range, place)?;
-            for new in (first_new..query.ranges.len() as u32).map(FromIndex) {
-                if query.from.iter().find_map(|item| place_of(item, new, true)) == Some(Place::Free) {
-                    push_leakproof(query, new)?;
-                }
-            }
             merged.push(range);
         }
     }
+    push_predicates(query, catalog)?;
     if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
 }
 
-/// The rows that policies allow, or a barrier view shows, stay a query of their own. It gets a copy of those conditions on them that can leak nothing,
-/// to choose its keys by.
-fn push_leakproof(query: &mut Query, range: FromIndex) -> Result<()> {
-    let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
-        return Ok(());
-    };
-    let Some(filter) = query.filter.as_ref().filter(|_| inner.secured) else { return Ok(()) };
-    let counts_rows = inner.limit.is_some() || inner.offset.is_some();
-    if !is_one_select(inner) || counts_rows || inner.targets.iter().any(|target| returns_set(&target.expr)) {
+fn is_subquery(query: &Query, range: FromIndex) -> bool {
+    matches!(query.ranges[range.0 as usize].kind, FromKind::Subquery { .. })
+}
+
+/// Subqueries that hide or lock rows and could not be merged get copies of the predicates on them: to choose their keys by,
+/// and to lock no row that a predicate rejects.
+fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+    let Some(filter) = &query.filter else { return Ok(()) };
+    for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
+        let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { continue };
+        let is_free = query.from.iter().find_map(|item| place_of(item, range, true)) == Some(Place::Free);
+        if is_free && (inner.secured || inner.properties(None).locks_rows) {
+            copy_predicates(filter, range, inner, catalog)?;
+            push_predicates(inner, catalog)?;
+        }
+    }
+    Ok(())
+}
+
+fn copy_predicates(
+    filter: &Expr,
+    range: FromIndex,
+    inner: &mut Query,
+    catalog: &CatalogSnapshot,
+) -> Result<()> {
+    let properties = inner.properties(None);
+    if !properties.allows(Rewrite::PushLeakproof)
+        || inner.targets.iter().any(|target| target.expr.returns_set())
+    {
         return Ok(());
     }
-    let is_column = |number: i16| {
-        let target = usize::try_from(number - 1).ok().and_then(|at| inner.targets.get(at));
-        target.is_some_and(|target| matches!(target.expr.kind, ExprKind::Column(_)))
+    let target =
+        |number: i16| inner.targets.get(usize::try_from(number - 1).ok()?).map(|target| &target.expr);
+    let is_foreign = |e: &Expr| match &e.kind {
+        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || target(c.column).is_none(),
+        kind => matches!(kind, ExprKind::Subquery(_)),
     };
-    let reads = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
-    let stays = |e: &Expr| match &e.kind {
-        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || !is_column(c.column),
-        _ => !e.is_leakproof() && reads(e),
-    };
+    let leaks = |e: &Expr| !e.is_leakproof() && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
     let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
-    for conjunct in conjuncts_of(filter) {
-        if runs_statements(conjunct) || has_volatile(conjunct) || rewrite::any(conjunct, &stays) {
-            continue;
-        }
+    for conjunct in conjuncts_of(filter).into_iter().filter(|e| !rewrite::any(e, &is_foreign)) {
         let mut copy = conjunct.clone();
         rewrite::replace(&mut copy, &mut |e| match &e.kind {
-            ExprKind::Column(c) => Ok(Some(inner.targets[c.column as usize - 1].expr.clone())),
+            ExprKind::Column(c) => Ok(target(c.column).cloned()),
             _ => Ok(None),
         })?;
-        if !all.iter().any(|known| same_expr(known, &copy)) {
+        let is_safe = properties.allows(Rewrite::PushPredicate)
+            || !(runs_statements(&copy) || rewrite::any(&copy, &leaks));
+        if is_safe
+            && copy.properties(Some(catalog)).allows(Rewrite::Move)
+            && !all.iter().any(|known| same_expr(known, &copy))
+        {
             all.push(copy);
         }
     }
-    inner.filter = match all.len() {
-        0 | 1 => all.pop(),
-        _ => Some(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL))),
-    };
+    inner.filter = all_of(all);
     Ok(())
 }
 
@@ -129,17 +148,20 @@ fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
 }
 
 /// Whether a range is a query that can stand in the one around it.
-fn fits(query: &Query, range: FromIndex, place: Place) -> bool {
+fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot) -> bool {
     let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
-    let plain = is_one_select(inner)
+    let properties = inner.properties(None);
+    let can_move = match query.lock_on(range) {
+        Some(_) => {
+            inner.targets.iter().all(|target| target.expr.properties(Some(catalog)).allows(Rewrite::Move))
+        }
+        None => query.locking.is_empty() && properties.allows(Rewrite::Move),
+    };
+    let plain = properties.allows(Rewrite::Merge)
+        && inner.ctes.is_empty()
         && !inner.from.is_empty()
-        && inner.order_by.is_empty()
-        && inner.limit.is_none()
-        && inner.offset.is_none()
-        && inner.locking.is_empty()
         && inner.samples.is_empty()
-        && !inner.secured
-        && !inner.targets.iter().any(|target| target.junk || returns_set(&target.expr))
+        && !inner.targets.iter().any(|target| target.junk || target.expr.returns_set())
         && !inner
             .ranges
             .iter()
@@ -148,23 +170,13 @@ fn fits(query: &Query, range: FromIndex, place: Place) -> bool {
     let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
     // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
     let computes = place == Place::Free && query.grouping_sets.is_none();
-    plain && (computes || only_columns()) && !is_volatile(inner) && !is_read_whole(query, range)
+    plain && (computes || only_columns()) && can_move && !is_read_whole(query, range)
 }
 
 /// Whether VALUES have something else in them than constants: only a query of its own may read what is beside it.
 fn reads_rows(values: &[Vec<Expr>]) -> bool {
     let reads = |e: &Expr| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_));
     values.iter().flatten().any(|value| rewrite::any(value, &reads))
-}
-
-fn returns_set(e: &Expr) -> bool {
-    rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. }))
-}
-
-fn is_volatile(query: &Query) -> bool {
-    let mut volatile = false;
-    query.for_each_query(0, &mut |query, _| query.for_each_expr(&mut |e| volatile |= has_volatile(e)));
-    volatile
 }
 
 /// Whether anything reads whole rows or system columns of a range.
@@ -200,7 +212,11 @@ fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
         }
         Ok(())
     })?;
-    let Query { ranges, mut from, filter, targets, .. } = inner;
+    let Query { ranges, mut from, filter, targets, locking, .. } = inner;
+    query.locking.retain(|lock| lock.range != range);
+    query
+        .locking
+        .extend(locking.into_iter().map(|lock| RowLock { range: FromIndex(lock.range.0 + base), ..lock }));
     query.ranges.extend(ranges);
     from.iter_mut().for_each(|item| renumber(item, &|own| FromIndex(own.0 + base)));
     let cross = |left, right| FromItem::Join {
@@ -282,6 +298,7 @@ fn forget(query: &mut Query, gone: &[FromIndex]) -> Result<()> {
     let places: FxHashMap<FromIndex, FromIndex> = left.zip((0..).map(FromIndex)).collect();
     let to = |range: FromIndex| places.get(&range).copied().unwrap_or(range);
     query.from.iter_mut().for_each(|item| renumber(item, &to));
+    query.locking.iter_mut().for_each(|lock| lock.range = to(lock.range));
     rewrite::query(query, 0, &mut |e, depth| {
         if let ExprKind::Column(column) = &mut e.kind
             && column.levels_up == depth

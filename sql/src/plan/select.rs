@@ -6,7 +6,7 @@ use super::table_read::{choose, has_volatile, slot_of};
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, RowLock};
+use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock, rewrite};
 use crate::table::TableCodec;
 
 /// A SELECT over one table, or over no table at all.
@@ -106,7 +106,27 @@ fn source_of(query: &Query) -> Option<Source<'_>> {
 fn fits(query: &Query) -> bool {
     let exprs =
         query.targets.iter().map(|t| &t.expr).chain(&query.filter).chain(&query.limit).chain(&query.offset);
-    query.samples.is_empty() && is_one_select(query) && exprs.into_iter().all(is_scalar)
+    query.samples.is_empty()
+        && is_one_select(query)
+        && exprs.into_iter().all(is_scalar)
+        && !needs_row_program(query)
+}
+
+/// Whether side effects are due where the row executor has none: it skips the select list under OFFSET, and fetches values
+/// only for a select list's `nextval` of a constant.
+fn needs_row_program(query: &Query) -> bool {
+    let calls_nextval = |e: &Expr, with: fn(&Expr) -> bool| {
+        rewrite::any(
+            e,
+            &|e| matches!(&e.kind, ExprKind::Call { function: NEXTVAL, args, .. } if args.iter().all(with)),
+        )
+    };
+    let is_skipped = |e: &Expr| query.offset.is_some() && !e.properties(None).allows(Rewrite::Prefetch);
+    query.filter.iter().chain(&query.limit).chain(&query.offset).any(|e| calls_nextval(e, |_| true))
+        || query
+            .targets
+            .iter()
+            .any(|t| is_skipped(&t.expr) || calls_nextval(&t.expr, |arg| !is_constant(arg)))
 }
 
 /// Whether a query is one SELECT whose rows are not grouped, compared with each other or taken from WITH.

@@ -9,12 +9,12 @@ mod range;
 use super::TermSearch;
 use super::access::{Access, RangeBound, TableRead};
 use super::cost::Reader;
+use super::predicate::conjunction;
 use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexState;
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, SortKey, rewrite};
-use crate::registry::{Registry, Volatility};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, FromIndex, Properties, Rewrite, SortKey, rewrite};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -163,7 +163,7 @@ impl Chooser<'_> {
         read.filter = match rest.len() {
             0 => None,
             1 => Some(self.compile(&rest[0])?),
-            _ => Some(self.compile(&Expr::new(ExprKind::And(rest), TypeRef::of(Oid::BOOL)))?),
+            _ => Some(self.compile(&conjunction(rest))?),
         };
         Ok(read)
     }
@@ -390,11 +390,9 @@ pub(super) fn depends_on_rows(expr: &Expr) -> bool {
 
 /// Whether an expression calls a function that may wait or leave something to do.
 pub(super) fn has_volatile(expr: &Expr) -> bool {
-    let mut found = false;
-    expr.walk(&mut |e| found |= matches!(&e.kind, ExprKind::Call { function, .. } if is_volatile(*function)));
-    found
+    !expr.own_properties(None).allows(Rewrite::Move)
 }
 
 pub(super) fn is_volatile(function: Oid) -> bool {
-    Registry::get().proc(function).is_none_or(|p| p.volatility == Volatility::Volatile)
+    !Properties::of_function(function, None).allows(Rewrite::Move)
 }

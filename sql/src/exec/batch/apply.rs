@@ -374,7 +374,7 @@ fn renamed(schema: &SchemaRef, batch: &RecordBatch) -> Result<RecordBatch> {
         .map_err(|e| from_df(e.into()))
 }
 
-fn glue(schema: &SchemaRef, left: &RecordBatch, right: &RecordBatch) -> Result<RecordBatch> {
+pub(super) fn glue(schema: &SchemaRef, left: &RecordBatch, right: &RecordBatch) -> Result<RecordBatch> {
     let columns = left.columns().iter().chain(right.columns()).cloned().collect();
     let options = RecordBatchOptions::new().with_row_count(Some(left.num_rows()));
     RecordBatch::try_new_with_options(schema.clone(), columns, &options).map_err(|e| from_df(e.into()))

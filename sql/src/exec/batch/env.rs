@@ -83,15 +83,13 @@ impl QueryEnv {
         *self.params.write() = params;
     }
 
-    /// Fetches the values of `calls`, one sequence a call, for `rows` rows that are about to be computed.
-    pub(super) async fn fetch_sequences(&self, calls: &[Oid], rows: usize) -> Result<()> {
-        if !self.session.writable && !calls.is_empty() {
+    /// Fetches the value for one call of `nextval`.
+    pub(super) async fn fetch_sequence(&self, oid: Oid) -> Result<()> {
+        if !self.session.writable {
             return Err(sequence::read_only("nextval"));
         }
-        for call in calls {
-            sequence::fetch(&self.session.node, &self.info, &self.catalog, *call, rows).await?;
-        }
-        Ok(())
+        let missing = usize::from(self.info.sequences.fetched(oid) == 0);
+        sequence::fetch(&self.session.node, &self.info, &self.catalog, oid, missing).await
     }
 
     pub(super) fn eval<'a>(&'a self, params: &'a [Datum]) -> EvalContext<'a> {

@@ -281,10 +281,12 @@ impl Printer<'_> {
         for child in plan.children() {
             node = node.over(self.node(child)?);
         }
-        if let Some(apply) = plan.downcast_ref::<ApplyExec>() {
-            let names = Names::new(apply.subquery(), self.options.verbose);
+        let of_program =
+            plan.downcast_ref::<UnaryExec>().into_iter().flat_map(|unary| &unary.recipe.subplans);
+        for subquery in of_program.chain(plan.downcast_ref::<ApplyExec>().map(ApplyExec::subquery)) {
+            let names = Names::new(subquery, self.options.verbose);
             let inner = Printer { names, ..*self };
-            let mut subplan = inner.node(apply.subquery())?;
+            let mut subplan = inner.node(subquery)?;
             subplan.role = "SubPlan";
             subplan.name = Some("SubPlan".into());
             node = node.over(subplan);

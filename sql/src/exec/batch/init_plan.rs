@@ -6,8 +6,8 @@ use super::column::ColumnReader;
 use super::env::QueryEnv;
 use super::lower::Lowerer;
 use super::physical::Planned;
-use crate::ir::{Cte, Expr, ExprKind, FromItem, FromKind, Query, SubqueryKind};
-use crate::plan::key_subquery::{comparison, fits};
+use crate::ir::{Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind};
+use crate::plan::key_subquery::{comparison, fits, readers};
 use crate::plan::{conjuncts_of, in_list};
 use crate::resources::Engine;
 use crate::types::{Datum, TypeRef};
@@ -46,7 +46,24 @@ fn places(query: &Query, around: &[Vec<Cte>]) -> Vec<usize> {
         return vec![];
     }
     let conjuncts = query.filter.iter().flat_map(conjuncts_of).enumerate();
-    conjuncts.filter(|(_, conjunct)| fits(conjunct, query, around).is_some()).map(|(at, _)| at).collect()
+    let is_chosen = |conjunct: &Expr| {
+        fits(conjunct, query, around).is_some_and(|(_, subquery, _)| can_run_first(&subquery.query, query))
+    };
+    conjuncts.filter(|(_, conjunct)| is_chosen(conjunct)).map(|(at, _)| at).collect()
+}
+
+/// A subquery that runs first has its own run of the WITH queries that it reads, directly or through others. A volatile one
+/// must not run again for another reader.
+fn can_run_first(subquery: &Query, query: &Query) -> bool {
+    let mut reads_cte = false;
+    subquery.for_each_query(0, &mut |inner, _| {
+        reads_cte |= inner.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Cte { .. }));
+    });
+    let is_pinned =
+        |cte: &Cte| matches!(&cte.body, CteBody::Query(body) if !body.properties(None).allows(Rewrite::Move));
+    !reads_cte
+        || !query.ctes.iter().any(is_pinned)
+        || (0..query.ctes.len() as u32).all(|index| readers(query, index) <= 1)
 }
 
 /// The conjunct with its subquery's answer.

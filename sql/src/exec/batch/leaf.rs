@@ -12,7 +12,7 @@ use crate::ir::Expr as IrExpr;
 use crate::plan::{TableRead, TableSize};
 use crate::resources::error::{from_df, to_df};
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::Session;
@@ -282,13 +282,18 @@ impl ExecutionPlan for LeafExec {
         let params = env.params();
         Ok(match &self.source {
             LeafSource::Values { rows, kept } => {
-                let batch = values_batch(rows, kept, &env, &params, builder);
-                adapt(schema, stream::iter([batch]))
+                let (rows, kept) = (rows.clone(), kept.clone());
+                adapt(schema, stream::once(async move { values_batch(&rows, &kept, &env, &params, builder) }))
             }
             LeafSource::Functions { calls, ordinality, kept } => {
-                let rows = side_by_side(calls, *ordinality, &env.eval(&params), &[]).map_err(to_df)?;
-                let state = FunctionScan { rows, kept: kept.clone(), env, builder };
-                adapt(schema, stream::try_unfold(state, |scan| std::future::ready(scan.next())))
+                let (calls, ordinality, kept) = (calls.clone(), *ordinality, kept.clone());
+                // The functions are called when the first row is asked for.
+                let batches = async move {
+                    let rows = side_by_side(&calls, ordinality, &env.eval(&params), &[])?;
+                    let state = FunctionScan { rows, kept, env, builder };
+                    Ok::<_, SqlError>(stream::try_unfold(state, |scan| std::future::ready(scan.next())))
+                };
+                adapt(schema, stream::once(batches).try_flatten())
             }
             LeafSource::Rows { rows, kept, .. } => {
                 adapt(schema, stream::iter([rows_batch(rows, kept, builder)]))
@@ -302,12 +307,8 @@ impl ExecutionPlan for LeafExec {
                 adapt_df(schema, stream::iter(project(&table.batches(), kept)))
             }
             LeafSource::Shared { shared, kept } => {
-                let (shared, kept) = (shared.clone(), kept.clone());
-                let batches = async move {
-                    let batches = shared.batches(context).await?;
-                    Ok::<_, datafusion::error::DataFusionError>(stream::iter(project(&batches, &kept)))
-                };
-                adapt_df(schema, stream::once(batches).try_flatten())
+                let kept = kept.clone();
+                adapt_df(schema, shared.clone().read(context).map(move |batch| Ok(batch?.project(&kept)?)))
             }
         })
     }

@@ -67,7 +67,8 @@ impl LimitRun {
             }
             kept.push(row as u32);
         }
-        Ok((take(batch, kept)?, true))
+        let has_more = work.ties || self.counts.is_none_or(|counts| self.seen < counts.end);
+        Ok((take(batch, kept)?, has_more))
     }
 }
 

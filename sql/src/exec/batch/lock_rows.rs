@@ -27,16 +27,11 @@ use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use txn::Key;
 
-/// Rows that are locked before they go on: a cursor that reads one row locks at most so many.
-const CHUNK: usize = 64;
-
 /// The operator's part of the plan.
 #[derive(Debug)]
 pub(super) struct LockRows {
     pub(super) sources: Vec<RowSource>,
     pub(super) requery: Requery,
-    /// Rows that the limit above takes; `None`: all.
-    pub(super) most: Option<usize>,
     /// The input's columns.
     pub(super) columns: Vec<PlanColumn>,
 }
@@ -152,22 +147,20 @@ pub(super) struct LockRun {
     batch: Option<RecordBatch>,
     /// Next row of the batch.
     at: usize,
-    left: Option<usize>,
 }
 
 impl LockRun {
-    pub(super) fn new(input: SendableRecordBatchStream, env: Arc<QueryEnv>, work: &LockRows) -> LockRun {
-        LockRun { input: input.fuse(), env, batch: None, at: 0, left: work.most }
+    pub(super) fn new(input: SendableRecordBatchStream, env: Arc<QueryEnv>) -> LockRun {
+        LockRun { input: input.fuse(), env, batch: None, at: 0 }
     }
 
-    /// The next rows, locked.
-    pub(super) async fn next(&mut self, work: &LockRows) -> Result<Option<RecordBatch>> {
+    /// The next rows, locked: `demand` at most.
+    pub(super) async fn next(&mut self, work: &LockRows, demand: usize) -> Result<Option<RecordBatch>> {
         let mut builder = BatchBuilder::new(&work.columns);
-        while builder.rows() < CHUNK && self.left != Some(0) {
+        while builder.rows() < demand {
             let Some(values) = self.next_row(work).await? else { break };
             if let Some(row) = work.locked(&self.env, values).await? {
                 builder.push(row.iter())?;
-                self.left = self.left.map(|left| left - 1);
             }
         }
         if builder.rows() == 0 { Ok(None) } else { builder.finish().map(Some) }

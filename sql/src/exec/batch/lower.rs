@@ -6,7 +6,8 @@
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
 //! - `input_order`: sorted subqueries whose order shows in the answer.
-//! - here: a query's clauses in their order, CTEs, DISTINCT, ORDER BY, LIMIT.
+//! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
+//! - here: a query's clauses in their order, CTEs, LIMIT.
 //!
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
 //! `FIRST_MADE`, and stands in the expression where the call stood.
@@ -24,6 +25,8 @@ mod input_order;
 mod lateral;
 mod locking;
 mod order;
+mod output;
+mod row_program;
 mod sample;
 mod set;
 mod simpler_groups;
@@ -35,23 +38,22 @@ mod window;
 pub(super) use effort::Effort;
 
 use super::env::QueryEnv;
-use super::key::key_expr;
 use super::leaf::PlanColumn;
 use super::limit::LimitWork;
-use super::lock_rows::LockRows;
 use super::shared::{SharedPlan, WorkTable};
 use super::unary::{UnaryNode, Work};
-use crate::exec::access::sequence;
 use crate::expr::compile;
 use crate::ir::expand::{FIRST_MADE, expand_ranges};
-use crate::ir::{ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromKind, Query, SortKey, rewrite};
-use crate::plan::sequence_calls;
+use crate::ir::{
+    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, Subquery,
+    SubqueryId, SubqueryKind, Target, rewrite,
+};
+use crate::plan::pull_up;
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::common::Column;
-use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder, SortExpr};
-use locking::Marked;
+use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
 pub(super) use locking::{Pins, Requery, RowSource};
 use rustc_hash::FxHashMap;
 use std::cell::Cell;
@@ -70,6 +72,8 @@ pub(super) struct Scope {
     columns: FxHashMap<(FromIndex, i16), ScopeColumn>,
     /// The columns are aggregates of all rows: planning an expression over them costs more than computing it.
     is_one_row: bool,
+    /// The rows have a required order.
+    is_ordered: bool,
 }
 
 impl Scope {
@@ -99,6 +103,8 @@ pub(super) struct Rel {
 pub(super) struct Lowered {
     pub(super) plan: LogicalPlan,
     pub(super) columns: Vec<PlanColumn>,
+    /// Its rows are sorted, and the query around it requires that order.
+    is_ordered: bool,
 }
 
 /// A CTE as its readers see it.
@@ -108,7 +114,7 @@ enum Cte {
     Inline(Arc<Query>, usize),
     /// The same for one that reads itself: its rounds come as they are asked for, and a LIMIT ends them.
     Recursive(Arc<Query>, usize),
-    Shared(Arc<SharedPlan>, Vec<PlanColumn>),
+    Shared(Arc<SharedPlan>, Vec<PlanColumn>, Properties),
     /// The recursive CTE whose body is being planned.
     Work(Arc<WorkTable>, Vec<PlanColumn>),
 }
@@ -130,6 +136,10 @@ pub(super) struct Lowerer {
     pins: Pins,
     /// The answer shows the order of the rows of the query that is planned next.
     order_is_seen: bool,
+    /// Of the outermost query.
+    statement: Properties,
+    /// The depth of the query whose rows are the result of the plan.
+    root: u32,
 }
 
 /// Queries inside queries: deeper ones are refused before the stack ends.
@@ -147,13 +157,19 @@ impl Lowerer {
             effort: Arc::default(),
             depth: Cell::new(0),
             pins: Pins::default(),
-            order_is_seen: false,
+            order_is_seen: true,
+            statement: Properties::default(),
+            root: 1,
         }
     }
 
     /// What the planned query takes, for the choice of threads.
     pub(super) fn effort(&self) -> Arc<Effort> {
         self.effort.clone()
+    }
+
+    fn is_root(&self) -> bool {
+        self.depth.get() == self.root
     }
 
     fn id(&self) -> u32 {
@@ -176,6 +192,12 @@ impl Lowerer {
         if self.depth.get() >= MOST_DEPTH {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
+        if self.depth.get() == 0 {
+            self.statement = self.query_properties(query);
+            if !self.statement.allows(Rewrite::Prefetch) {
+                self.effort.stay_single();
+            }
+        }
         self.depth.set(self.depth.get() + 1);
         self.frames.push(vec![]);
         let lowered = self.query_in_frame(query.clone());
@@ -186,10 +208,14 @@ impl Lowerer {
 
     fn query_in_frame(&mut self, mut query: Query) -> Result<Lowered> {
         let pins = std::mem::take(&mut self.pins);
+        // The queries of a modification have not been flattened yet.
+        if self.depth.get() == 1 && self.statement.locks_rows && pins.is_empty() {
+            pull_up(&mut query, &self.env.catalog)?;
+        }
         self.settle(&mut query)?;
         let marked = self.mark_rows(&mut query)?;
         let is_seen = self.order_is_seen;
-        self.order_is_seen = input_order::counts(&query, is_seen);
+        self.order_is_seen = input_order::counts(&query, is_seen) || self.statement.has_side_effects;
         self.ctes(&query)?;
         let means: Vec<bool> = query.targets.iter().map(|t| simpler_groups::is_split_mean(&t.expr)).collect();
         let mut rel = match query.set_op.take() {
@@ -211,12 +237,13 @@ impl Lowerer {
                 e.kind = ExprKind::Const(value.clone());
             }
             self.fold(e);
+            rewrite::simplify_exists(e);
             Ok(())
         })?;
         expand_ranges(query)
     }
 
-    /// CTEs that are read more than once, or asked to be, become shared results.
+    /// CTEs that are read more than once, or asked to be, become shared results. A volatile one runs once, whatever it asks for.
     fn ctes(&mut self, query: &Query) -> Result<()> {
         let here = self.frames.len() - 1;
         for (index, cte) in query.ctes.iter().enumerate() {
@@ -224,15 +251,24 @@ impl Lowerer {
                 return Err(SqlError::not_built("INSERT, UPDATE or DELETE in WITH"));
             };
             let readers = readers(query, index as u32);
+            let properties = self.query_properties(body);
+            let is_shared = match properties.allows(Rewrite::Move) {
+                false => readers > 1 || !is_read_once(query, 0, index as u32),
+                true if cte.recursive => readers > 1,
+                true => cte.materialized.unwrap_or(readers > 1),
+            };
             let planned = if readers == 0 {
                 None
-            } else if cte.recursive && readers > 1 {
+            } else if cte.recursive && is_shared {
                 let lowered = self.recursive(body, index)?;
                 Some(self.shared(lowered, body))
             } else if cte.recursive {
                 Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
-            } else if readers > 1 && cte.materialized != Some(false) || cte.materialized == Some(true) {
+            } else if is_shared {
+                // Any of its readers may show its order.
+                let is_seen = std::mem::replace(&mut self.order_is_seen, true);
                 let lowered = self.query(body)?;
+                self.order_is_seen = is_seen;
                 Some(self.shared(lowered, body))
             } else {
                 Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
@@ -254,82 +290,12 @@ impl Lowerer {
             Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
             _ => None,
         });
-        Cte::Shared(SharedPlan::new(lowered.plan, self.env.clone(), around.collect()), lowered.columns)
-    }
-
-    /// Select list, DISTINCT, ORDER BY, LIMIT. `means`: which targets divide a sum by its count.
-    fn output(
-        &mut self,
-        mut rel: Rel,
-        query: Query,
-        marked: Option<Marked>,
-        means: &[bool],
-    ) -> Result<Lowered> {
-        let mut exprs: Vec<Expr> = query.targets.iter().map(|t| t.expr.clone()).collect();
-        let visible: Vec<usize> = (0..exprs.len()).filter(|i| !query.targets[*i].junk).collect();
-        let mut prints = exprs.iter().map(rewrite::fingerprint).collect::<Result<Vec<_>>>()?;
-        let mut place = |expr: &Expr| -> Result<usize> {
-            let print = rewrite::fingerprint(expr)?;
-            if let Some(at) = prints.iter().position(|p| *p == print) {
-                return Ok(at);
-            }
-            prints.push(print);
-            exprs.push(expr.clone());
-            Ok(exprs.len() - 1)
-        };
-        let order: Vec<(usize, &SortKey)> =
-            query.order_by.iter().map(|k| Ok((place(&k.expr)?, k))).collect::<Result<_>>()?;
-        let distinct_on: Option<Vec<usize>> = match &query.distinct {
-            Distinct::On(keys) => Some(keys.iter().map(&mut place).collect::<Result<_>>()?),
-            Distinct::No | Distinct::All => None,
-        };
-        let sorted: Vec<usize> = order.iter().map(|(at, _)| *at).collect();
-        let outputs = self.outputs(&query, &mut exprs, &visible, &sorted, means)?;
-        let requery = marked.as_ref().map(|marked| self.requery(marked, &exprs));
-        rel = self.subqueries(rel, &mut exprs)?;
-        rel = self.set_calls(rel, &mut exprs)?;
-        let columns = &outputs.before;
-        let mut builder = self.project(rel, &exprs, columns)?;
-        if matches!(query.distinct, Distinct::All) {
-            // What is sorted by belongs to the output, or is a key of what does: it makes no further rows.
-            let sorted = order.iter().map(|(at, _)| at).filter(|at| !visible.contains(at));
-            let kept: Vec<PlanColumn> = visible.iter().chain(sorted).map(|i| columns[*i].clone()).collect();
-            builder = self.distinct(builder, &kept)?;
-        }
-        let mut sort = vec![];
-        if let Some(keys) = &distinct_on {
-            // ORDER BY begins with the keys, in any order; keys that it does not name come behind.
-            let missing = keys.iter().filter(|at| !order.iter().any(|(o, _)| o == *at));
-            for at in order.iter().map(|(at, _)| at).chain(missing) {
-                let by = order.iter().find(|(o, _)| o == at).map(|(_, key)| *key);
-                sort.push(self.sort_expr(&columns[*at], by)?);
-            }
-        } else {
-            for (at, key) in &order {
-                sort.push(self.sort_expr(&columns[*at], Some(key))?);
-            }
-        }
-        if !sort.is_empty() {
-            builder = builder.sort(sort).map_err(from_df)?;
-        }
-        if let Some(keys) = &distinct_on {
-            let reads =
-                keys.iter().map(|at| (Column::from_name(&columns[*at].name), columns[*at].ty.oid)).collect();
-            builder = self.unary(builder, Work::FirstOfRun, reads, vec![])?;
-        }
-        if let (Some(marked), Some(requery)) = (marked, requery) {
-            let most = self.most_rows(&query)?;
-            let work = LockRows { sources: marked.sources, requery, most, columns: columns.clone() };
-            let reads = columns.iter().map(|c| (Column::from_name(&c.name), c.ty.oid)).collect();
-            builder = self.unary(builder, Work::LockRows(work), reads, vec![])?;
-        }
-        let keys: Vec<&PlanColumn> = order.iter().map(|(at, _)| &columns[*at]).collect();
-        if query.secured {
-            builder = self.unary(builder, Work::Barrier, vec![], vec![])?;
-        }
-        builder = self.keep_order(builder, &query, &keys)?;
-        builder = self.limit(builder, &query, &keys)?;
-        self.finish_outputs(builder, outputs)
+        let properties = Properties { is_ordered: lowered.is_ordered, ..self.query_properties(body) };
+        Cte::Shared(
+            SharedPlan::new(lowered.plan, self.env.clone(), around.collect(), properties),
+            lowered.columns,
+            properties,
+        )
     }
 
     /// A projection to `exprs` alone, under the names of `columns`.
@@ -339,19 +305,7 @@ impl Lowerer {
             .zip(columns)
             .map(|(e, c)| Ok(self.expr(e, &rel.scope)?.alias(&c.name)))
             .collect::<Result<Vec<_>>>()?;
-        let mut input = LogicalPlanBuilder::from(rel.plan);
-        let calls = sequence_calls(exprs.iter())?;
-        let calls = sequence::named(&calls, &self.env.eval(&self.client))?;
-        if !calls.is_empty() {
-            input = self.unary(input, Work::Sequences(calls.into()), vec![], vec![])?;
-        }
-        input.project(lowered).map_err(from_df)
-    }
-
-    fn sort_expr(&self, by: &PlanColumn, key: Option<&SortKey>) -> Result<SortExpr> {
-        let (descending, nulls_first) = key.map_or((false, false), |k| (k.descending, k.nulls_first));
-        let expr = key_expr(column(&by.name), by.ty.oid, &self.env)?;
-        Ok(SortExpr::new(expr, !descending, nulls_first))
+        LogicalPlanBuilder::from(rel.plan).project(lowered).map_err(from_df)
     }
 
     fn unary(
@@ -373,7 +327,7 @@ impl Lowerer {
         query: &Query,
         keys: &[&PlanColumn],
     ) -> Result<LogicalPlanBuilder> {
-        if query.with_ties || has_running_limit(query) {
+        if has_running_limit(query) {
             return self.running_limit(builder, query, keys);
         }
         let fetch = self.row_count(query.limit.as_ref(), "LIMIT")?;
@@ -386,7 +340,7 @@ impl Lowerer {
 
     /// The rows that a limit reaches, if it is known before the query runs.
     fn most_rows(&self, query: &Query) -> Result<Option<usize>> {
-        if query.with_ties || has_running_limit(query) {
+        if has_running_limit(query) {
             return Ok(None);
         }
         let fetch = self.row_count(query.limit.as_ref(), "LIMIT")?;
@@ -404,6 +358,7 @@ impl Lowerer {
         let int8 = TypeRef::of(Oid::INT8);
         let count = |e: &Option<Expr>| e.clone().unwrap_or_else(|| Expr::constant(Datum::Null, int8));
         let mut counts = [count(&query.limit), count(&query.offset)];
+        counts.iter_mut().filter(|count| expr::is_volatile(count)).try_for_each(evaluate_once)?;
         let rel = Rel { plan: builder.build().map_err(from_df)?, scope: Scope::default() };
         let rel = self.subqueries(rel, &mut counts)?;
         let mut projected: Vec<DfExpr> =
@@ -440,7 +395,26 @@ impl Lowerer {
 
 fn has_running_limit(query: &Query) -> bool {
     let varies = |e: &Expr| matches!(e.kind, ExprKind::Param(_) | ExprKind::Subquery(_));
-    query.limit.iter().chain(&query.offset).any(|e| rewrite::any(e, &varies))
+    query.with_ties
+        || query.limit.iter().chain(&query.offset).any(|e| rewrite::any(e, &varies) || expr::is_volatile(e))
+}
+
+/// Makes an expression that reads no columns a subquery, which has one value for all rows.
+fn evaluate_once(e: &mut Expr) -> Result<()> {
+    rewrite::sink(e, 1)?;
+    let query = Query { targets: vec![Target::of(e.clone())], ..Query::default() };
+    e.kind =
+        ExprKind::Subquery(Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query }));
+    Ok(())
+}
+
+/// Whether a CTE is read in a place that runs once for each run of `query`.
+fn is_read_once(query: &Query, depth: u16, wanted: u32) -> bool {
+    query.ranges.iter().any(|entry| match &entry.kind {
+        FromKind::Cte { levels_up, index } => (*levels_up, *index) == (depth, wanted),
+        FromKind::Subquery { query, lateral: false } => is_read_once(query, depth + 1, wanted),
+        _ => false,
+    })
 }
 
 /// A column of the plan, by its name as it is.

@@ -1,9 +1,10 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
 use super::apply::ApplyNode;
+use super::demand::{Demand, gathered, without_prefetch};
 use super::doubt::physical_rules;
 use super::env::QueryEnv;
-use super::in_order::in_written_order;
+use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
 use super::scan::{lead_scans, most_rows};
@@ -51,11 +52,12 @@ impl Planned {
         env.session.node.engine.start(self.plan.clone(), self.threads, priority, most_rows(&self.plan))
     }
 
-    /// The same for a client, who gets the rows before an error if the query is short.
-    pub(super) fn for_client(mut self) -> Result<Planned> {
+    /// The same for a client, who gets the rows before an error if the query is short. Side effects wait for `demand`.
+    pub(super) fn for_client(mut self, demand: Arc<Demand>) -> Result<Planned> {
         if self.threads == Threads::Short {
             self.plan = up_to_errors(self.plan).map_err(from_df)?;
         }
+        self.plan = gathered(self.plan, Some(demand));
         Ok(self)
     }
 }
@@ -95,8 +97,11 @@ impl Planner {
         let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(Extensions {
             inner: self.inner.clone(),
         })]);
-        without_second_tries(planner.create_physical_plan(logical, state).await?)
-            .and_then(with_spilling_joins)
+        let mut plan = planner.create_physical_plan(logical, state).await?;
+        if self.inner.is_some() {
+            plan = without_reordering(plan)?;
+        }
+        without_prefetch(plan).and_then(without_second_tries).and_then(with_spilling_joins)
     }
 }
 
@@ -141,7 +146,7 @@ impl Extensions {
             return apply.physical(input.clone(), state).await.map(Some);
         }
         if let Some(unary) = node.as_any().downcast_ref::<UnaryNode>() {
-            return unary.physical(input.clone()).map(Some);
+            return unary.physical(input.clone(), state).await.map(Some);
         }
         if let Some(recursive) = node.as_any().downcast_ref::<RecursiveNode>() {
             return recursive.physical(input.clone(), state).await.map(Some);

@@ -1,6 +1,7 @@
 //! WITH RECURSIVE: rounds over a work table until one gives no new row.
 
 use super::column::ColumnReader;
+use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::{PlanColumn, adapt_df, properties_of, schema_of};
 use super::shared::WorkTable;
@@ -56,7 +57,7 @@ impl RecursiveNode {
         input: Arc<dyn ExecutionPlan>,
         state: &dyn Session,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let next = state.create_physical_plan(&self.step.next).await?;
+        let next = gathered(state.create_physical_plan(&self.step.next).await?, None);
         Ok(Arc::new(RecursiveExec::new(input, next, self.step.clone())))
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::exec::access::ExecContext;
 use crate::exec::access::lock::{Taken, lock_tables, policy, take};
+use crate::exec::access::sequence::store_set;
 use crate::ir::RowLock;
 use crate::kernels::set::Rows as Values;
 use crate::node::SqlNode;
@@ -39,6 +40,8 @@ pub(super) enum Request {
     Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, answer: oneshot::Sender<Result<Taken>> },
     /// Runs a function's body.
     Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, answer: oneshot::Sender<Result<Values>> },
+    /// Waits for the advisory lock or the sleep that a call has begun, and stores what `setval` has set.
+    Settle { answer: oneshot::Sender<Result<()>> },
     /// Locks the tables of a query in a function.
     Tables { plan: Arc<Plan>, answer: oneshot::Sender<Result<()>> },
 }
@@ -95,6 +98,13 @@ impl Request {
                 let since = cx.txn.open(cx.node).statement_ts();
                 let taken = take(cx, &table.table.name, &key, since, lock.strength, wait).await;
                 let _ = answer.send(taken);
+            }
+            Request::Settle { answer } => {
+                let settled = match cx.info.settle().await {
+                    Ok(()) => store_set(cx).await,
+                    failed => failed,
+                };
+                let _ = answer.send(settled);
             }
             Request::Tables { plan, answer } => {
                 let outer = cx.txn.outer_statement();

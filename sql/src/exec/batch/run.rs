@@ -2,6 +2,7 @@
 //! batches come in and rows go out until the sink is full.
 
 use super::column::ColumnReader;
+use super::demand::Demand;
 use super::env::{GivenRows, QueryEnv};
 use super::init_plan::answer_first;
 use super::leaf::PlanColumn;
@@ -44,6 +45,7 @@ impl BatchState {
 
 struct Running {
     batches: Batches,
+    demand: Arc<Demand>,
     /// What operators and functions of the query want of the transaction.
     requests: mpsc::UnboundedReceiver<Request>,
     columns: Vec<PlanColumn>,
@@ -73,6 +75,7 @@ pub(crate) async fn run(
             return Ok(progress);
         }
         cx.cancel.check()?;
+        running.demand.request(max_rows.map(|rows| rows - now));
         match running.next_batch(cx).await? {
             Some(batch) => {
                 running.batch = Some(batch);
@@ -102,9 +105,10 @@ async fn open(
     // The query around a function may have the last turn that there is.
     let effort = lowerer.effort();
     let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };
-    let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client()?;
+    let demand = Arc::new(Demand::default());
+    let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client(demand.clone())?;
     let batches = planned.start(&env)?;
-    Ok(Running { batches, requests, columns: lowered.columns, batch: None, at: 0, sent: 0 })
+    Ok(Running { batches, demand, requests, columns: lowered.columns, batch: None, at: 0, sent: 0 })
 }
 
 /// What a run of the plan shares, and the requests that will come from it.

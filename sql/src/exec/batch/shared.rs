@@ -1,18 +1,21 @@
 //! Results that are computed once and read many times: materialised CTEs, and the work table of a
 //! recursive one.
 
+use super::demand::{GATHERED_ROWS, compact, gathered};
 use super::env::QueryEnv;
-use crate::resources::error::to_df;
+use crate::SqlError;
+use crate::ir::{Properties, Rewrite};
+use crate::resources::error::{from_df, to_df};
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::Session;
 use datafusion::common::Result as DfResult;
-use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
-use futures::StreamExt;
+use futures::{Stream, StreamExt, stream};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +27,8 @@ pub(super) struct SharedPlan {
     pub(super) env: Arc<QueryEnv>,
     /// Work tables whose rows it may depend on.
     around: Vec<Arc<WorkTable>>,
+    /// It has side effects: a row is computed when the first reader asks for it.
+    is_lazy: bool,
     planned: OnceCell<Arc<Shared>>,
 }
 
@@ -32,15 +37,23 @@ impl SharedPlan {
         logical: LogicalPlan,
         env: Arc<QueryEnv>,
         around: Vec<Arc<WorkTable>>,
+        properties: Properties,
     ) -> Arc<SharedPlan> {
-        Arc::new(SharedPlan { logical, env, around, planned: OnceCell::new() })
+        Arc::new(SharedPlan {
+            logical,
+            env,
+            around,
+            is_lazy: !properties.allows(Rewrite::Prefetch),
+            planned: OnceCell::new(),
+        })
     }
 
     pub(super) async fn plan(&self, state: &dyn Session) -> DfResult<Arc<Shared>> {
         let plan = self.planned.get_or_try_init(|| async {
             let plan = state.create_physical_plan(&self.logical).await?;
             Ok(Arc::new(Shared {
-                plan,
+                plan: if self.is_lazy { plan } else { gathered(plan, None) },
+                is_lazy: self.is_lazy,
                 env: self.env.clone(),
                 around: self.around.clone(),
                 result: Mutex::new(None),
@@ -61,6 +74,7 @@ pub(super) struct Shared {
     plan: Arc<dyn ExecutionPlan>,
     env: Arc<QueryEnv>,
     around: Vec<Arc<WorkTable>>,
+    is_lazy: bool,
     result: Mutex<Option<Computed>>,
 }
 
@@ -69,35 +83,94 @@ struct Computed {
     params: Arc<[Datum]>,
     /// The rounds that the work tables around it had seen by then.
     rounds: u64,
-    batches: Arc<Vec<RecordBatch>>,
-    _memory: MemoryReservation,
+    /// `None`: all rows are there.
+    input: Option<SendableRecordBatchStream>,
+    /// Each with the number of its first row.
+    batches: Vec<(usize, RecordBatch)>,
+    rows: usize,
+    /// So many batches are compacted and counted in `memory`.
+    sealed: usize,
+    /// Every reader gets it.
+    error: Option<SqlError>,
+    memory: MemoryReservation,
 }
 
 impl Shared {
-    /// The rows; the first caller computes them.
-    pub(super) async fn batches(&self, context: Arc<TaskContext>) -> DfResult<Arc<Vec<RecordBatch>>> {
+    /// The rows; the first reader that needs one computes it.
+    pub(super) fn read(
+        self: Arc<Self>,
+        context: Arc<TaskContext>,
+    ) -> impl Stream<Item = DfResult<RecordBatch>> + Send {
+        stream::try_unfold((self, context, 0), |(shared, context, row)| async move {
+            let batch = shared.batch_from(row, &context).await?;
+            Ok(batch.map(|batch| {
+                let next = row + batch.num_rows();
+                (batch, (shared, context, next))
+            }))
+        })
+    }
+
+    async fn batch_from(&self, row: usize, context: &Arc<TaskContext>) -> DfResult<Option<RecordBatch>> {
         let mut result = self.result.lock().await;
         let params = self.env.params();
         let rounds: u64 = self.around.iter().map(|table| table.rounds.load(Ordering::Relaxed)).sum();
-        if let Some(computed) = &*result
-            && computed.rounds == rounds
-            && Arc::ptr_eq(&computed.params, &params)
-        {
-            return Ok(computed.batches.clone());
-        }
-        let memory = MemoryConsumer::new("CTE").register(context.memory_pool());
-        let mut batches = vec![];
-        let plan = reset_plan_states(self.plan.clone())?;
-        let mut stream = execute_stream(plan, context)?;
-        while let Some(batch) = stream.next().await {
-            let batch = batch?;
+        result.take_if(|computed| computed.rounds != rounds || !Arc::ptr_eq(&computed.params, &params));
+        let computed = match &mut *result {
+            Some(computed) => computed,
+            none => {
+                let memory = MemoryConsumer::new("CTE").register(context.memory_pool());
+                let input = Some(execute_stream(reset_plan_states(self.plan.clone())?, context.clone())?);
+                none.insert(Computed {
+                    params,
+                    rounds,
+                    input,
+                    batches: vec![],
+                    rows: 0,
+                    sealed: 0,
+                    memory,
+                    error: None,
+                })
+            }
+        };
+        while computed.input.is_some() && (!self.is_lazy || computed.rows <= row) {
             self.env.cancel.check().map_err(to_df)?;
-            memory.try_grow(batch.get_array_memory_size())?;
-            batches.push(batch);
+            if let Err(error) = computed.advance().await {
+                (computed.input, computed.error) = (None, Some(from_df(error)));
+            }
         }
-        let batches = Arc::new(batches);
-        *result = Some(Computed { params, rounds, batches: batches.clone(), _memory: memory });
-        Ok(batches)
+        if let Some(error) = &computed.error {
+            return Err(to_df(error.clone()));
+        }
+        let at = computed.batches.partition_point(|(first, batch)| first + batch.num_rows() <= row);
+        Ok(computed
+            .batches
+            .get(at)
+            .map(|(first, batch)| batch.slice(row - first, first + batch.num_rows() - row)))
+    }
+}
+
+impl Computed {
+    /// Reads one more batch. Small ones are put together.
+    async fn advance(&mut self) -> DfResult<()> {
+        let Some(input) = &mut self.input else { return Ok(()) };
+        match input.next().await.transpose()? {
+            Some(batch) if batch.num_rows() == 0 => {}
+            Some(batch) => {
+                let first = self.rows;
+                self.rows += batch.num_rows();
+                self.batches.push((first, batch));
+            }
+            None => self.input = None,
+        }
+        let first = self.batches.get(self.sealed).map_or(self.rows, |(first, _)| *first);
+        if (self.input.is_none() || self.rows - first >= GATHERED_ROWS)
+            && let Some(batch) = compact(self.batches.drain(self.sealed..).map(|(_, batch)| batch).collect())?
+        {
+            self.memory.try_grow(batch.get_array_memory_size())?;
+            self.batches.push((first, batch));
+            self.sealed += 1;
+        }
+        Ok(())
     }
 }
 

@@ -2,6 +2,7 @@
 //! outer values.
 
 use super::column::ColumnReader;
+use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::PlanColumn;
 use crate::expr::Compiled;
@@ -61,7 +62,8 @@ pub(super) struct SubPlan {
 
 impl SubPlan {
     pub(super) async fn physical(&self, state: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
-        state.create_physical_plan(&self.logical).await
+        let plan = state.create_physical_plan(&self.logical).await?;
+        Ok(if matches!(self.kind, Kind::Scalar | Kind::Exists) { plan } else { gathered(plan, None) })
     }
 }
 
@@ -100,7 +102,7 @@ impl Runner {
     pub(super) async fn value(&mut self, outer: &[Datum], left: &[Datum]) -> Result<Datum> {
         // A subquery that never waits must still leave the thread to others now and then.
         tokio::task::coop::consume_budget().await;
-        if self.sub.has_effects && !outer.is_empty() {
+        if self.sub.has_effects {
             self.memo.clear();
             self.rows.clear();
         }
@@ -163,10 +165,10 @@ impl Runner {
             let batch = batch.map_err(from_df)?;
             let readers = self.readers(&batch)?;
             for at in 0..batch.num_rows() {
+                rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
                 if rows.len() == most {
                     return Ok(rows);
                 }
-                rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
             }
         }
         Ok(rows)

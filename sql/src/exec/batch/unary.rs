@@ -8,34 +8,39 @@ use super::env::QueryEnv;
 use super::leaf::{BATCH_ROWS, BatchBuilder, PlanColumn, adapt_df, properties_of, schema_of};
 use super::limit::{LimitRun, LimitWork};
 use super::lock_rows::{LockRows, LockRun};
+use super::row_program::{ProgramRun, RowProgram};
 use super::turns::Turns;
 use super::window::{WindowRun, WindowWork};
 use crate::expr::{SetFunction, side_by_side};
+use crate::ir::{Properties, Rewrite};
 use crate::plan::row_key;
 use crate::resources::error::{from_df, to_df};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::arrow::array::{
-    BooleanArray, Int32Array, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array,
+    BooleanArray, Int32Array, Int64Array, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array,
 };
 use datafusion::arrow::compute::{concat_batches, take_record_batch};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::catalog::Session;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchemaRef, Result as DfResult};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::{Expr, LogicalPlan, UserDefinedLogicalNodeCore};
 use datafusion::physical_expr::{OrderingRequirements, PhysicalExpr};
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    DisplayAs, DisplayFormatType, Distribution, ExecutionPlan, ExecutionPlanProperties, Partitioning,
+    PlanProperties,
 };
 use datafusion::scalar::ScalarValue;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use rustc_hash::FxHasher;
 use std::cmp::Ordering;
 use std::collections::HashSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+use std::sync::atomic::{self, AtomicUsize};
 
 /// What the operator does; it reads the columns that the node names, in that order.
 #[derive(Debug)]
@@ -57,14 +62,49 @@ pub(super) enum Work {
     Limit(LimitWork),
     /// Keeps rows by chance: the columns are the row's key, the percentage and the seed.
     Sample,
-    /// Fetches the values that calls of `nextval` above will give: a sequence for each call.
-    Sequences(Box<[Oid]>),
+    /// Evaluates volatile predicates, and adds the values of volatile expressions.
+    RowProgram(RowProgram),
+    /// Adds ascending numbers, by which the order of the rows can be restored.
+    Number,
     /// Adds the values of window functions over the input, sorted by partition and order.
     Window(WindowWork),
     /// Locks rows of tables that the input's rows were made of.
     LockRows(LockRows),
     /// Runs the input once for each partition.
     Turns(Arc<Turns>),
+}
+
+impl Work {
+    /// What DataFusion's rules and ours have to preserve.
+    fn properties(&self) -> Properties {
+        let none = Properties::default();
+        match self {
+            Work::Turns(_) => none,
+            Work::KeepOrder | Work::Number => Properties { is_ordered: true, ..none },
+            Work::RowProgram(program) => {
+                Properties { is_volatile: true, has_side_effects: program.is_lazy, ..none }
+            }
+            // A changed row is returned in its new version, which outer predicates have to see.
+            Work::LockRows(_) => Properties { locks_rows: true, is_barrier: true, ..none },
+            Work::Barrier | Work::Repeat | Work::ProjectSet(_) | Work::Sample => {
+                Properties { is_barrier: true, ..none }
+            }
+            Work::FirstOfRun | Work::GroupingSets(_) | Work::Limit(_) | Work::Window(_) => {
+                Properties { needs_all_rows: true, ..none }
+            }
+        }
+    }
+
+    /// Whether it emits only the rows that are asked for: see `demand`.
+    pub(super) fn is_lazy(&self) -> bool {
+        !self.properties().allows(Rewrite::Prefetch)
+    }
+
+    /// Whether it works on each partition of its input. A subquery has one set of parameters.
+    fn is_parallel(&self) -> bool {
+        matches!(self, Work::RowProgram(program) if program.subplans.is_empty())
+            && self.properties().allows(Rewrite::Reorder)
+    }
 }
 
 /// Functions that give rows for each row of the input.
@@ -81,7 +121,7 @@ pub(super) struct SetCalls {
 #[derive(Clone, Debug)]
 pub(crate) struct UnaryNode {
     input: LogicalPlan,
-    work: Arc<Work>,
+    pub(super) work: Arc<Work>,
     reads: Vec<(Column, Oid)>,
     added: Vec<PlanColumn>,
     env: Arc<QueryEnv>,
@@ -100,10 +140,22 @@ impl UnaryNode {
         Ok(UnaryNode { input, work, reads, added, env, schema })
     }
 
-    pub(super) fn physical(&self, input: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
+    pub(super) async fn physical(
+        &self,
+        input: Arc<dyn ExecutionPlan>,
+        state: &dyn Session,
+    ) -> DfResult<Arc<dyn ExecutionPlan>> {
+        let mut subplans = vec![];
+        if let Work::RowProgram(program) = &*self.work {
+            for sub in &program.subplans {
+                subplans.push(sub.physical(state).await?);
+            }
+        }
         let schema = input.schema();
         let reads = self.reads.iter().map(|(column, ty)| Ok((schema.index_of(&column.name)?, *ty)));
         let recipe = Recipe {
+            subplans,
+            demand: AtomicUsize::new(if self.work.is_lazy() { 1 } else { usize::MAX }),
             work: self.work.clone(),
             reads: reads.collect::<DfResult<_>>()?,
             added: self.added.clone(),
@@ -152,15 +204,24 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
     }
 
     fn prevent_predicate_push_down_columns(&self) -> HashSet<String> {
-        match *self.work {
-            Work::KeepOrder | Work::Turns(_) => HashSet::new(),
-            _ => self.schema.fields().iter().map(|field| field.name().clone()).collect(),
+        match self.work.properties().allows(Rewrite::PushPredicate) {
+            true => self.added.iter().map(|column| column.name.clone()).collect(),
+            false => self.schema.fields().iter().map(|field| field.name().clone()).collect(),
         }
+    }
+
+    fn supports_limit_pushdown(&self) -> bool {
+        matches!(*self.work, Work::KeepOrder)
     }
 
     fn necessary_children_exprs(&self, outputs: &[usize]) -> Option<Vec<Vec<usize>>> {
         // DataFusion adds the columns of `expressions`.
-        matches!(*self.work, Work::KeepOrder | Work::Barrier | Work::Turns(_)).then(|| vec![outputs.to_vec()])
+        let width = self.input.schema().fields().len();
+        matches!(
+            *self.work,
+            Work::KeepOrder | Work::Barrier | Work::Turns(_) | Work::RowProgram(_) | Work::Number
+        )
+        .then(|| vec![outputs.iter().copied().filter(|at| *at < width).collect()])
     }
 
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -186,7 +247,8 @@ fn name_of(work: &Work) -> &'static str {
         Work::GroupingSets(_) => "GroupingSets",
         Work::Limit(_) => "Limit",
         Work::Sample => "Sample",
-        Work::Sequences(_) => "Sequences",
+        Work::RowProgram(_) => "Result",
+        Work::Number => "Ordinality",
         Work::Window(_) => "WindowAgg",
         Work::LockRows(_) => "LockRows",
         Work::Turns(_) => "Partitionwise",
@@ -194,18 +256,32 @@ fn name_of(work: &Work) -> &'static str {
 }
 
 #[derive(Debug)]
-struct Recipe {
-    work: Arc<Work>,
+pub(super) struct Recipe {
+    pub(super) work: Arc<Work>,
     /// Positions in the input, and types.
-    reads: Vec<(usize, Oid)>,
-    added: Vec<PlanColumn>,
-    env: Arc<QueryEnv>,
+    pub(super) reads: Vec<(usize, Oid)>,
+    pub(super) added: Vec<PlanColumn>,
+    pub(super) env: Arc<QueryEnv>,
+    /// Those of a row program.
+    pub(super) subplans: Vec<Arc<dyn ExecutionPlan>>,
+    demand: AtomicUsize,
+}
+
+impl Recipe {
+    /// How many rows a lazy operator may compute before it emits them.
+    pub(super) fn demand(&self) -> usize {
+        self.demand.load(atomic::Ordering::Relaxed)
+    }
+
+    pub(super) fn set_demand(&self, rows: usize) {
+        self.demand.store(rows, atomic::Ordering::Relaxed);
+    }
 }
 
 #[derive(Debug)]
 pub(super) struct UnaryExec {
     input: Arc<dyn ExecutionPlan>,
-    recipe: Arc<Recipe>,
+    pub(super) recipe: Arc<Recipe>,
     properties: Arc<PlanProperties>,
 }
 
@@ -213,7 +289,11 @@ impl UnaryExec {
     fn new(input: Arc<dyn ExecutionPlan>, recipe: Arc<Recipe>) -> UnaryExec {
         let added = schema_of(&recipe.added);
         let fields: Vec<Arc<Field>> = input.schema().fields().iter().chain(added.fields()).cloned().collect();
-        let properties = Arc::new(properties_of(Arc::new(Schema::new(fields))));
+        let partitions =
+            if recipe.work.is_parallel() { input.output_partitioning().partition_count() } else { 1 };
+        let properties = properties_of(Arc::new(Schema::new(fields)));
+        let properties =
+            Arc::new(properties.with_partitioning(Partitioning::UnknownPartitioning(partitions)));
         UnaryExec { input, recipe, properties }
     }
 }
@@ -248,7 +328,14 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn required_input_distribution(&self) -> Vec<Distribution> {
-        vec![Distribution::SinglePartition]
+        match self.recipe.work.is_parallel() {
+            true => vec![Distribution::UnspecifiedDistribution],
+            false => vec![Distribution::SinglePartition],
+        }
+    }
+
+    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
+        vec![false]
     }
 
     fn apply_expressions(
@@ -270,8 +357,12 @@ impl ExecutionPlan for UnaryExec {
             return Ok(turns.clone().run(self.input.clone(), context));
         }
         let input = self.input.execute(partition, context.clone())?;
-        if let Work::LockRows(work) = &*self.recipe.work {
-            let run = (LockRun::new(input, self.recipe.env.clone(), work), self.recipe.clone());
+        if let Work::RowProgram(program) = &*self.recipe.work {
+            let run = ProgramRun::new(input, &self.recipe, program, self.schema(), &context);
+            return Ok(adapt_df(self.schema(), stream::try_unfold(run, ProgramRun::next).map_err(to_df)));
+        }
+        if let Work::LockRows(_) = &*self.recipe.work {
+            let run = (LockRun::new(input, self.recipe.env.clone()), self.recipe.clone());
             return Ok(adapt_df(self.schema(), stream::try_unfold(run, lock_next)));
         }
         let window = match &*self.recipe.work {
@@ -284,6 +375,7 @@ impl ExecutionPlan for UnaryExec {
             schema: self.schema(),
             before: None,
             any: false,
+            numbered: 0,
             limit: LimitRun::default(),
             window,
         };
@@ -296,7 +388,7 @@ async fn lock_next(
     (mut run, recipe): (LockRun, Arc<Recipe>),
 ) -> DfResult<Option<(RecordBatch, (LockRun, Arc<Recipe>))>> {
     let Work::LockRows(work) = &*recipe.work else { return Ok(None) };
-    let batch = run.next(work).await.map_err(to_df)?;
+    let batch = run.next(work, recipe.demand()).await.map_err(to_df)?;
     Ok(batch.map(|batch| (batch, (run, recipe))))
 }
 
@@ -308,6 +400,7 @@ struct Running {
     before: Option<Vec<u8>>,
     /// Whether there was a row at all.
     any: bool,
+    numbered: i64,
     limit: LimitRun,
     window: Option<WindowRun>,
 }
@@ -343,13 +436,10 @@ impl Running {
                     }
                     Some(self.glue(&kept, None)?)
                 }
-                (Work::Sequences(calls), Some(batch)) => {
-                    self.recipe.env.fetch_sequences(calls, batch.num_rows()).await?;
-                    Some(batch)
-                }
+                (Work::Number, Some(batch)) => Some(self.number(&batch)?),
                 (Work::ProjectSet(calls), Some(batch)) => Some(self.project_set(calls, &batch)?),
-                (Work::LockRows(_) | Work::Turns(_), Some(_)) => {
-                    return Err(SqlError::internal("locks and turns have a run of their own"));
+                (Work::LockRows(_) | Work::Turns(_) | Work::RowProgram(_), Some(_)) => {
+                    return Err(SqlError::internal("this operator has a run of its own"));
                 }
             };
             if let Some(batch) = out
@@ -378,6 +468,13 @@ impl Running {
         }
         let added = builder.finish()?;
         self.glue(&rows, Some(&added)).map(Some)
+    }
+
+    fn number(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
+        let (mut columns, first) = (batch.columns().to_vec(), self.numbered);
+        self.numbered += batch.num_rows() as i64;
+        columns.push(Arc::new(Int64Array::from_iter_values(first..self.numbered)));
+        RecordBatch::try_new(self.schema.clone(), columns).map_err(|e| from_df(e.into()))
     }
 
     fn first_of_run(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {

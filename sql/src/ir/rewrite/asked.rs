@@ -2,10 +2,9 @@
 //!
 //! `CASE WHEN a THEN (SELECT …) END` asks for rows with `a` only: for others the subquery may be slow, or fail.
 
-use super::{any, children};
+use super::{any, children, set_case_operand};
 use crate::Oid;
 use crate::ir::{BoolTest, Expr, ExprKind, Subquery};
-use crate::registry::{Registry, Volatility};
 use crate::types::TypeRef;
 
 /// A subquery that was taken out of an expression.
@@ -17,7 +16,7 @@ pub(crate) struct Asked {
 }
 
 /// Takes the subquery that is asked for first and stands in no other one; DEFAULT, which no scalar expression holds,
-/// marks its place.
+/// marks its place. The guard is a copy of conditions in `e`, which has to allow `Rewrite::Move`.
 pub(crate) fn take_subquery(e: &mut Expr) -> Option<Asked> {
     let mut conditions = vec![];
     let (subquery, ty) = take(e, &mut conditions)?;
@@ -38,11 +37,18 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
                 _ => None,
             }
         }
-        ExprKind::Case { operand: None, arms, otherwise } => {
+        ExprKind::Case { operand, arms, otherwise } => {
+            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, conditions)) {
+                return Some(found);
+            }
             let mut found = None;
             for (condition, value) in arms {
                 found = take(condition, conditions).or_else(|| {
                     let before = conditions.len();
+                    let condition = &mut condition.clone();
+                    if let Some(operand) = operand {
+                        set_case_operand(condition, operand).ok()?;
+                    }
                     ask(condition, BoolTest::True, conditions);
                     let found = take(value, conditions);
                     if found.is_none() {
@@ -97,13 +103,9 @@ fn in_turn(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) ->
 }
 
 fn ask(condition: &Expr, test: BoolTest, conditions: &mut Vec<Expr>) {
-    // One that may answer otherwise the next time tells nothing; nor does one that means something in its place only.
-    let tells = !any(condition, &|e| match &e.kind {
-        ExprKind::Call { function, .. } => {
-            Registry::get().proc(*function).is_none_or(|p| p.volatility == Volatility::Volatile)
-        }
-        ExprKind::CaseOperand | ExprKind::SetCall { .. } | ExprKind::Default => true,
-        _ => false,
+    // These mean something in their place only.
+    let tells = !any(condition, &|e| {
+        matches!(e.kind, ExprKind::CaseOperand | ExprKind::SetCall { .. } | ExprKind::Default)
     });
     if tells {
         let kind = ExprKind::BoolTest { arg: Box::new(condition.clone()), test };

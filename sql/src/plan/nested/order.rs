@@ -11,8 +11,8 @@ use super::source::{NestedTable, Rank, Step, own_keys, rank, waits};
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SortKey, TABLE_OID,
-    XMIN, rewrite,
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SortKey,
+    TABLE_OID, XMIN, rewrite,
 };
 use crate::plan::conjuncts_of;
 use crate::plan::key_subquery::key_subquery;
@@ -44,6 +44,8 @@ struct State<'c> {
     many: bool,
     /// Rows come in the order asked for.
     sorted: bool,
+    /// The first item of FROM, if it is a subquery whose order the rows have to keep.
+    leader: Option<FromIndex>,
     /// Rows expected so far, and those that had to be looked at.
     rows: f64,
     cost: f64,
@@ -83,8 +85,15 @@ pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) ->
     if open.iter().any(reads_system) {
         return Ok(None);
     }
+    let is_ordered = |range: &FromIndex| match &rest.ranges[range.0 as usize].kind {
+        FromKind::Subquery { query, .. } => !query.properties(Some(catalog)).allows(Rewrite::Reorder),
+        _ => false,
+    };
+    let leader =
+        open.first().map(|open| open.range).filter(|range| rest.order_by.is_empty() && is_ordered(range));
     let state = State {
         catalog,
+        leader,
         rest,
         wanted,
         open,
@@ -181,13 +190,13 @@ impl State<'_> {
         Ok(best.map(|(_, at)| at))
     }
 
-    /// Reads an item; `false`: it waits for another one, or has too many columns.
+    /// Reads an item; `false`: it waits for another one, has too many columns, or would lose its order.
     fn take(&mut self, at: usize) -> Result<bool> {
         let open = self.open.remove(at);
         let (Some(step), Some((_, looks, found))) = (self.step(&open)?, self.rank(&open)?) else {
             return Ok(false);
         };
-        if self.known + step.wanted.len() > MOST_COLUMNS {
+        if self.known + step.wanted.len() > MOST_COLUMNS || (self.many && self.leader == Some(open.range)) {
             return Ok(false);
         }
         self.cost += self.rows * looks;

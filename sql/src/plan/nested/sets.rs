@@ -2,14 +2,19 @@
 
 use crate::Result;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, TableFunction,
-    rewrite,
+    ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query,
+    TableFunction, rewrite,
 };
 
 /// Moves such calls to FROM, behind everything else. Calls inside of calls, and those above groups, stay.
 pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
     let gathers = query.aggregated || !query.group_by.is_empty() || !query.windows.is_empty();
-    if gathers || query.set_op.is_some() || !query.targets.iter().any(|target| has_call(&target.expr)) {
+    // DISTINCT ON chooses among the rows before the functions multiply them.
+    if gathers
+        || matches!(query.distinct, Distinct::On(_))
+        || query.set_op.is_some()
+        || !query.targets.iter().any(|target| target.expr.returns_set())
+    {
         return Ok(());
     }
     let range = FromIndex(query.ranges.len() as u32);
@@ -18,7 +23,7 @@ pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
     for e in outputs.chain(query.order_by.iter_mut().map(|key| &mut key.expr)) {
         rewrite::replace(e, &mut |e| {
             let ExprKind::SetCall { args, .. } = &e.kind else { return Ok(None) };
-            if args.iter().any(has_call) {
+            if args.iter().any(Expr::returns_set) {
                 return Ok(None);
             }
             let print = rewrite::fingerprint(e)?;
@@ -42,8 +47,4 @@ pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
     query.ranges.push(FromEntry { kind, alias: String::new(), columns });
     query.from.push(FromItem::Range(range));
     Ok(())
-}
-
-fn has_call(e: &Expr) -> bool {
-    rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. }))
 }

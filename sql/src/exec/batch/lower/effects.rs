@@ -1,122 +1,160 @@
-//! Calls with effects in a select list run for the rows that come out, in their order. So do the divisions of
-//! averages, where few of many groups come out.
+//! Which expressions are pinned: evaluated by a row program where the query has them, out of DataFusion's reach.
 
-use super::input_order::ONE_BATCH;
-use super::{Lowered, Lowerer, PlanColumn, Rel, Scope, column};
-use crate::Result;
-use crate::exec::batch::unary::Work;
-use crate::ir::{Distinct, Expr, ExprKind, Query, rewrite};
-use crate::registry::{Registry, Volatility};
+use super::expr::ranges;
+use super::from::has_subquery;
+use super::group::for_each_output;
+use super::{Lowerer, Rel};
+use crate::exec::batch::unary::{UnaryNode, Work};
+use crate::ir::rewrite::{self, fingerprint};
+use crate::ir::{Aggregate, Expr, ExprKind, Properties, Query, Rewrite};
+use crate::plan::conjunction;
 use crate::resources::error::from_df;
-use crate::types::Datum;
-use datafusion::logical_expr::LogicalPlanBuilder;
-
-/// A select list around its sort and limit.
-pub(super) struct Outputs {
-    /// The names of what is computed before them.
-    pub(super) before: Vec<PlanColumn>,
-    /// The visible values, over `before`.
-    after: Vec<Expr>,
-    scope: Scope,
-}
+use crate::types::TypeRef;
+use crate::{Oid, Result};
+use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, lit};
 
 impl Lowerer {
-    fn has_effects(&self, e: &Expr) -> bool {
-        rewrite::any(e, &|e| match &e.kind {
-            ExprKind::Call { function, .. } => match self.env.catalog.function(*function) {
-                Some(own) => own.volatility == 'v',
-                None => {
-                    Registry::get().proc(*function).is_some_and(|row| row.volatility == Volatility::Volatile)
-                }
-            },
-            _ => false,
-        })
+    pub(super) fn properties(&self, e: &Expr) -> Properties {
+        e.properties(Some(&self.env.catalog))
     }
 
-    /// Whether two runs of a query may differ, or be told from one.
-    pub(super) fn query_has_effects(&self, query: &Query) -> bool {
-        let mut found = false;
-        query.for_each_query(0, &mut |query, _| query.for_each_expr(&mut |e| found |= self.has_effects(e)));
-        found
+    pub(super) fn query_properties(&self, query: &Query) -> Properties {
+        query.properties(Some(&self.env.catalog))
     }
 
-    /// Takes the values with effects, and the `means`, that are no sort keys out of `exprs`, and appends what they read.
-    pub(super) fn outputs(
-        &self,
-        query: &Query,
-        exprs: &mut Vec<Expr>,
-        visible: &[usize],
-        keys: &[usize],
-        means: &[bool],
-    ) -> Result<Outputs> {
-        let named = |e: &Expr| PlanColumn { name: self.name("o"), ty: e.ty };
-        let may_wait = (!keys.is_empty() || query.limit.is_some())
-            && matches!(query.distinct, Distinct::No)
-            && !exprs.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. })));
-        let are_few = means.contains(&true)
-            && !query.group_by.is_empty()
-            && !keys.is_empty()
-            && !self.effort.is_short()
-            && self.most_rows(query)?.is_some_and(|most| most <= ONE_BATCH);
-        let mut before: Vec<PlanColumn> = exprs.iter().map(named).collect();
-        let (mut after, mut scope) = (vec![], Scope::default());
-        for &at in visible {
-            let ty = exprs[at].ty;
-            if !may_wait
-                || has_guarded_subquery(&exprs[at])
-                || keys.contains(&at)
-                || !(self.has_effects(&exprs[at]) || (are_few && means.get(at) == Some(&true)))
-            {
-                after.push(self.made(&before[at].name, ty, &mut scope));
-                continue;
+    pub(super) fn is_pinned(&self, e: &Expr) -> bool {
+        !self.statement.allows(Rewrite::Move)
+            && !self.properties(e).within(self.statement).allows(Rewrite::Move)
+    }
+
+    /// A predicate that only reads a setting remains a join condition or a one-time filter, as in PostgreSQL.
+    pub(super) fn is_pinned_predicate(&self, e: &Expr) -> bool {
+        self.is_pinned(e)
+            && (!self.properties(e).allows(Rewrite::Move) || (ranges(e).len() == 1 && !has_subquery(e)))
+    }
+
+    /// Adds the values of the pinned ones of `exprs` to the rows; columns stand in their places.
+    pub(super) fn pinned_values(&self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
+        let pinned: Vec<&mut Expr> = exprs.iter_mut().filter(|e| self.is_pinned(e)).collect();
+        if pinned.is_empty() { Ok(rel) } else { self.row_program(rel, vec![], pinned) }
+    }
+
+    /// The same rows, one at a time if the operator that will read them has side effects.
+    pub(super) fn input_for(&self, rel: Rel, operator: Properties) -> Result<Rel> {
+        if operator.allows(Rewrite::Prefetch) { Ok(rel) } else { self.row_program(rel, vec![], vec![]) }
+    }
+
+    /// As `subqueries`, for calls that an operator makes itself: set-returning functions and those in FROM.
+    pub(super) fn call_arguments(&mut self, rel: Rel, calls: &mut [Expr]) -> Result<Rel> {
+        let rel = self.movable_subqueries(rel, calls)?;
+        if !calls.iter().any(|call| self.is_pinned(call)) {
+            return Ok(rel);
+        }
+        let mut values = vec![];
+        for call in calls.iter_mut().filter(|call| self.is_pinned(call)) {
+            let is_kept = match call.kind {
+                ExprKind::Call { function, .. } => function.runs_statements() || call.ty.oid == Oid::RECORD,
+                ref kind => matches!(kind, ExprKind::SetCall { .. }),
+            };
+            if !is_kept {
+                values.push(call);
+            } else if let ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } = &mut call.kind {
+                values.extend(args.iter_mut().filter(|arg| has_subquery(arg) || self.is_pinned(arg)));
             }
-            let mut later = std::mem::replace(&mut exprs[at], Expr::constant(Datum::Null, ty));
-            // A subquery may become a join, which keeps no order: it stays below the sort.
-            rewrite::replace(&mut later, &mut |e| {
-                if !matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_)) {
+        }
+        self.row_program(rel, vec![], values)
+    }
+
+    /// Evaluates FILTER and the arguments of volatile aggregates once for each row. Two calls that read alike stay two.
+    pub(super) fn pinned_aggregates(&self, mut rel: Rel, query: &mut Query) -> Result<Rel> {
+        if self.statement.allows(Rewrite::Move) {
+            return Ok(rel);
+        }
+        // ORDER BY repeats what the select list has.
+        let sorted = query.order_by.iter().map(|key| fingerprint(key.value())).collect::<Result<Vec<_>>>()?;
+        let mut known: Vec<(String, Expr)> = vec![];
+        for_each_output(query, &mut |output| {
+            let is_key = sorted.contains(&fingerprint(output)?);
+            rewrite::replace(output, &mut |e| {
+                let ExprKind::Aggregate(call) = &e.kind else { return Ok(None) };
+                if !self.is_pinned(e) {
                     return Ok(None);
                 }
-                let carried = named(e);
-                let read = self.made(&carried.name, e.ty, &mut scope);
-                before.push(carried);
-                exprs.push(e.clone());
-                Ok(Some(read))
-            })?;
-            after.push(later);
-        }
-        Ok(Outputs { before, after, scope })
+                let print = fingerprint(e)?;
+                if let Some((_, same)) =
+                    known.iter().find(|(of, same)| *of == print && (is_key || same.at == e.at))
+                {
+                    return Ok(Some(same.clone()));
+                }
+                let mut call = call.clone();
+                rel = self.aggregate_arguments(rel.clone(), &mut call)?;
+                let call = Expr::new(ExprKind::Aggregate(call), e.ty).with_at(e.at);
+                known.push((print, call.clone()));
+                Ok(Some(call))
+            })
+        })?;
+        Ok(rel)
     }
 
-    /// The visible values over the rows that come out.
-    pub(super) fn finish_outputs(&self, rows: LogicalPlanBuilder, outputs: Outputs) -> Result<Lowered> {
-        let Outputs { after, scope, .. } = outputs;
-        let named = |e: &Expr| match e.kind {
-            ExprKind::Column(read) => Ok(PlanColumn { name: scope.get(read)?.column.name.clone(), ty: e.ty }),
-            _ => Ok(PlanColumn { name: self.name("o"), ty: e.ty }),
-        };
-        let columns = after.iter().map(named).collect::<Result<Vec<_>>>()?;
-        let rows = if after.iter().all(|e| matches!(e.kind, ExprKind::Column(_))) {
-            rows.project(columns.iter().map(|c| column(&c.name))).map_err(from_df)?
-        } else {
-            let rows = if after.iter().any(|e| self.has_effects(e)) {
-                // Above the operator of sequences, several partitions would mix the rows.
-                self.effort.stay_single();
-                rows
-            } else {
-                // DataFusion would move the divisions below the sort again.
-                self.unary(rows, Work::Barrier, vec![], vec![])?
-            };
-            let rel = Rel { plan: rows.build().map_err(from_df)?, scope };
-            self.project(rel, &after, &columns)?
-        };
-        Ok(Lowered { plan: rows.build().map_err(from_df)?, columns })
+    fn aggregate_arguments(&self, rel: Rel, call: &mut Aggregate) -> Result<Rel> {
+        let rel = self.pinned_values(rel, call.filter.as_mut_slice())?;
+        let prints = call.args.iter().map(fingerprint).collect::<Result<Vec<_>>>()?;
+        for arg in call.args.iter_mut().filter(|arg| self.is_pinned(arg)) {
+            if let Some(filter) = &call.filter {
+                *arg = arg.clone().only_if(filter);
+            }
+        }
+        let rel = self.pinned_values(rel, &mut call.args)?;
+        for key in &mut call.order_by {
+            let print = fingerprint(key.value())?;
+            if let Some(at) = prints.iter().position(|known| *known == print) {
+                *key.value_mut() = call.args[at].clone();
+            }
+        }
+        Ok(rel)
+    }
+
+    /// Makes the volatile predicates of an outer join read a column of each side, so that they are evaluated for pairs of rows.
+    pub(super) fn pin_to_join(&self, sides: [&mut Rel; 2], predicates: &mut Vec<Expr>) -> Result<()> {
+        let pinned: Vec<Expr> = predicates
+            .extract_if(.., |e| self.is_pinned(e) && !self.properties(e).allows(Rewrite::Move))
+            .collect();
+        if pinned.is_empty() {
+            return Ok(());
+        }
+        let (boolean, mut guards) = (TypeRef::of(Oid::BOOL), predicates.clone());
+        for side in sides {
+            let name = self.name("j");
+            let columns =
+                side.plan.schema().columns().into_iter().map(DfExpr::Column).chain([lit(true).alias(&name)]);
+            side.plan = LogicalPlanBuilder::from(side.plan.clone())
+                .project(columns)
+                .and_then(LogicalPlanBuilder::build)
+                .map_err(from_df)?;
+            guards.push(self.made(&name, boolean, &mut side.scope));
+        }
+        predicates.push(conjunction(pinned).only_if(&Expr::new(ExprKind::And(guards), boolean)));
+        Ok(())
     }
 }
 
-/// Taken out of its value, such a subquery would run without the condition that it stands under.
-fn has_guarded_subquery(value: &Expr) -> bool {
-    rewrite::any(value, &|e| {
-        matches!(e.kind, ExprKind::Case { .. } | ExprKind::Coalesce(_) | ExprKind::And(_) | ExprKind::Or(_))
-            && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)))
-    })
+/// What a node does, if it is one of our operators over one input.
+fn work_of(plan: &LogicalPlan) -> Option<&Work> {
+    let LogicalPlan::Extension(extension) = plan else { return None };
+    extension.node.as_any().downcast_ref::<UnaryNode>().map(|node| &*node.work)
+}
+
+/// Whether reading ahead in a plan could have side effects.
+pub(super) fn is_lazy(plan: &LogicalPlan) -> bool {
+    work_of(plan).is_some_and(Work::is_lazy) || plan.inputs().into_iter().any(is_lazy)
+}
+
+/// Whether a plan is one row that is there for its side effects, such as `(SELECT set_config(…))`. A join reads it first.
+pub(super) fn is_prelude(plan: &LogicalPlan) -> bool {
+    fn is_one_row(plan: &LogicalPlan) -> bool {
+        !matches!(plan, LogicalPlan::TableScan(_) | LogicalPlan::Union(_))
+            && !matches!(work_of(plan), Some(Work::ProjectSet(_)))
+            && plan.inputs().into_iter().all(is_one_row)
+    }
+    is_one_row(plan) && is_lazy(plan)
 }

@@ -7,9 +7,9 @@ use crate::exec::batch::key::key_expr;
 use crate::exec::batch::scalar::row_function;
 use crate::exec::batch::vector::{self, Failure};
 use crate::expr::compile;
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, rewrite};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Rewrite, rewrite};
 use crate::plan::order::{KeyClass, group_class, key_class};
-use crate::registry::{OperatorRow, Registry, Volatility};
+use crate::registry::{OperatorRow, Registry};
 use crate::types::datetime::MICROS_PER_DAY;
 use crate::types::{Datum, TypeRef, order};
 use crate::{Oid, Result};
@@ -303,12 +303,7 @@ pub(super) fn is_deep(e: &Expr) -> bool {
 
 /// Whether every evaluation may give another value.
 pub(super) fn is_volatile(e: &Expr) -> bool {
-    rewrite::any(e, &|e| match &e.kind {
-        ExprKind::Call { function, .. } => {
-            Registry::get().proc(*function).is_none_or(|p| p.volatility == Volatility::Volatile)
-        }
-        _ => false,
-    })
+    !e.own_properties(None).allows(Rewrite::Move)
 }
 
 /// The day that a constant timestamp begins: a date compares with it as with the timestamp.

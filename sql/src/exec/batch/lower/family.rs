@@ -83,6 +83,7 @@ impl Lowerer {
         let mut rel = self.from_where(query, pins, turns.clone())?;
         rel = self.in_turns(rel, turns.clone().filter(|_| !groups_too))?;
         if query.aggregated || !query.group_by.is_empty() || query.having.is_some() {
+            rel = self.pinned_aggregates(rel, query)?;
             rel = self.group(rel, query)?;
         }
         self.in_turns(rel, turns.filter(|_| groups_too))

@@ -2,17 +2,15 @@
 //! ends in an error stays: the error is due only when a row asks for it.
 
 use super::Lowerer;
+use crate::Oid;
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, SessionValue};
-use crate::registry::{Registry, Volatility};
+use crate::ir::{Expr, ExprKind, Rewrite, SessionValue};
 
 impl Lowerer {
     /// Replaces a call or cast of constants, and CURRENT_DATE and its like; operands come before what uses them.
     pub(super) fn fold(&self, e: &mut Expr) {
         let foldable = match &e.kind {
-            ExprKind::Call { function, .. } => {
-                Registry::get().proc(*function).is_some_and(|p| p.volatility != Volatility::Volatile)
-            }
+            ExprKind::Call { function, .. } => *function < Oid::FIRST_USER,
             ExprKind::Cast { .. } | ExprKind::Array { .. } => true,
             // An index may have been computed for another role, and has to be recognized by its expression.
             ExprKind::Session(value) => !matches!(value, SessionValue::CurrentUser),
@@ -20,7 +18,7 @@ impl Lowerer {
         };
         let mut constant = foldable;
         e.for_each_child(&mut |child| constant &= matches!(child.kind, ExprKind::Const(_)));
-        if !constant {
+        if !constant || !self.properties(e).before(self.statement).allows(Rewrite::Move) {
             return;
         }
         let value = compile(e, &|_| None).and_then(|c| c.eval(&self.env.eval(&self.client), &[]));

@@ -1,29 +1,34 @@
 //! FROM and WHERE. Conjuncts over one table go into its read, where they choose the access and are
-//! asked in their order; the rest goes above the joins, for DataFusion to push down.
+//! asked in their order; the rest goes above the joins, for DataFusion to push down. Volatile conjuncts stay there, and come last.
 
+use super::effects::{is_lazy, is_prelude};
 use super::expr::{is_volatile, ranges};
 use super::family::Families;
-use super::lateral::{inner_items, is_lateral, lateral_order};
+use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::order::Sizes;
-use super::{Cte, Lowerer, Rel, Scope};
+use super::row_program::may_wait;
+use super::{Cte, Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
 use crate::exec::batch::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
 use crate::exec::batch::turns::Turns;
+use crate::exec::batch::unary::Work;
 use crate::expr::{compile, table_function};
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, TABLE_OID, rewrite,
+    Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite, TABLE_OID,
+    rewrite,
 };
 use crate::plan::{
-    Access, Contents, Indexes, Reached, Reader, conjuncts_of, reach, reach_cheapest, table_size,
+    Access, Contents, Indexes, Reached, Reader, conjuncts_of, predicate_cost, reach, reach_cheapest,
+    table_size,
 };
 use crate::resources::error::from_df;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use datafusion::catalog::default_table_source::provider_as_source;
-use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder, SortExpr};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
@@ -38,6 +43,10 @@ pub(super) struct FromCx {
     /// Rows that stand for FROM items.
     pins: Pins,
     families: Families,
+    /// The items whose order the joined rows keep, if one of them is sorted. Empty where nothing is joined.
+    leaders: Vec<FromIndex>,
+    /// The key that restores that order.
+    ordinal: Option<SortExpr>,
 }
 
 impl Lowerer {
@@ -49,7 +58,15 @@ impl Lowerer {
         turns: Option<Arc<Turns>>,
     ) -> Result<Rel> {
         let (sizes, families) = (Sizes::default(), Families { turns, ..Families::default() });
-        let mut cx = FromCx { wanted: wanted_columns(query)?, conjuncts: vec![], sizes, pins, families };
+        let mut cx = FromCx {
+            wanted: wanted_columns(query)?,
+            conjuncts: vec![],
+            sizes,
+            pins,
+            families,
+            leaders: leaders(query),
+            ordinal: None,
+        };
         if let Some(filter) = query.filter.take() {
             cx.conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
         }
@@ -82,19 +99,21 @@ impl Lowerer {
             Some(rel) => rel,
             None => self.one_row()?,
         };
-        let (plain, with_subquery): (Vec<Expr>, Vec<Expr>) =
-            cx.conjuncts.into_iter().partition(|e| !has_subquery(e));
-        let mut rel = self.filter(rel, &plain)?;
-        for conjunct in with_subquery {
-            if let Some(joined) = self.unnest_filter(&rel, &conjunct, query)? {
-                rel = joined;
-                continue;
+        let (plain, others): (Vec<Expr>, Vec<Expr>) =
+            cx.conjuncts.into_iter().partition(|e| !has_subquery(e) && !self.is_pinned_predicate(e));
+        let (mut rel, mut pinned) = (self.filter(rel, &plain)?, vec![]);
+        for conjunct in others {
+            match self.unnest_filter(&rel, &conjunct, query)? {
+                Some(joined) => rel = joined,
+                None if self.is_pinned_predicate(&conjunct) => pinned.push(conjunct),
+                None => rel = self.filter(rel, &[conjunct])?,
             }
-            let mut exprs = [conjunct];
-            rel = self.subqueries(rel, &mut exprs)?;
-            rel = self.filter(rel, &exprs)?;
         }
-        Ok(rel)
+        if let Some(ordinal) = cx.ordinal {
+            rel.plan = self.restore_order(rel.plan, ordinal)?;
+            rel.scope.is_ordered = true;
+        }
+        self.filter(rel, &pinned)
     }
 
     /// One row without columns.
@@ -103,7 +122,7 @@ impl Lowerer {
         Ok(Rel { plan, scope: Scope::default() })
     }
 
-    /// VALUES with subqueries: each row a query of its own.
+    /// VALUES with subqueries or sequences: each row a query of its own.
     fn computed_values(
         &mut self,
         range: FromIndex,
@@ -123,20 +142,30 @@ impl Lowerer {
             });
         }
         let plan = all.ok_or_else(|| SqlError::internal("VALUES without rows"))?.build().map_err(from_df)?;
-        self.named(range, plan, columns, query)
+        let rel = self.named(range, plan, columns, query)?;
+        if is_lazy(&rel.plan) { self.in_one_partition(rel) } else { Ok(rel) }
     }
 
     /// Rows for which every conjunct is true.
-    pub(super) fn filter(&self, rel: Rel, conjuncts: &[Expr]) -> Result<Rel> {
-        let mut lowered = vec![];
-        for conjunct in guarded(conjuncts) {
-            lowered.push(self.expr(&conjunct, &rel.scope)?);
+    pub(super) fn filter(&mut self, rel: Rel, conjuncts: &[Expr]) -> Result<Rel> {
+        let (mut pinned, mut movable): (Vec<Expr>, Vec<Expr>) = conjuncts
+            .iter()
+            .cloned()
+            .partition(|e| self.is_pinned_predicate(e) || (has_subquery(e) && self.is_pinned(e)));
+        let mut rel = self.movable_subqueries(rel, &mut movable)?;
+        let lowered =
+            guarded(&movable).iter().map(|e| self.expr(e, &rel.scope)).collect::<Result<Vec<_>>>()?;
+        if let Some(predicate) = lowered.into_iter().reduce(DfExpr::and) {
+            rel.plan = LogicalPlanBuilder::from(rel.plan)
+                .filter(predicate)
+                .and_then(LogicalPlanBuilder::build)
+                .map_err(from_df)?;
         }
-        let Some(predicate) = lowered.into_iter().reduce(datafusion::logical_expr::Expr::and) else {
+        if pinned.is_empty() {
             return Ok(rel);
-        };
-        let plan = LogicalPlanBuilder::from(rel.plan).filter(predicate).and_then(LogicalPlanBuilder::build);
-        Ok(Rel { plan: plan.map_err(from_df)?, scope: rel.scope })
+        }
+        pinned.sort_by_cached_key(|e| (!self.properties(e).allows(Rewrite::Move)).then(|| predicate_cost(e)));
+        self.row_program(rel, pinned, vec![])
     }
 
     /// Joins one more item to the rows so far. `filterable`: WHERE may be asked at its scans.
@@ -163,7 +192,12 @@ impl Lowerer {
                 let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
                 cx.families.on =
                     on.filter(|_| is_family && !matches!(kind, JoinKind::Right | JoinKind::Full)).cloned();
-                self.range(*range, filterable_right, query, cx)?
+                let mut rel = self.range(*range, filterable_right, query, cx)?;
+                if rel.scope.is_ordered && cx.ordinal.is_none() && cx.leaders.contains(range) {
+                    let (plan, ordinal) = self.numbered(rel.plan)?;
+                    (rel.plan, cx.ordinal) = (plan, Some(ordinal));
+                }
+                rel
             }
             FromItem::Join { kind, left: l, right: r, on, .. } => {
                 let keeps_left = filterable_right && !matches!(kind, JoinKind::Right | JoinKind::Full);
@@ -184,13 +218,20 @@ impl Lowerer {
     pub(super) fn join(&mut self, left: Rel, right: Rel, kind: JoinKind, on: Option<&Expr>) -> Result<Rel> {
         let mut conjuncts: Vec<Expr> =
             on.map(|on| conjuncts_of(on).into_iter().cloned().collect()).unwrap_or_default();
-        let (left, right) = self.side_subqueries(left, right, &mut conjuncts)?;
-        let mut scope = left.scope;
+        let (mut left, mut right) = self.side_subqueries(left, right, &mut conjuncts)?;
+        self.pin_to_join([&mut left, &mut right], &mut conjuncts)?;
+        if matches!(kind, JoinKind::Inner | JoinKind::Cross)
+            && is_prelude(&right.plan)
+            && !is_prelude(&left.plan)
+        {
+            std::mem::swap(&mut left, &mut right);
+        }
+        let mut scope = Scope { is_ordered: false, ..left.scope };
         scope.columns.extend(right.scope.columns);
         let (mut left, mut right) = (left.plan, right.plan);
         // The rows of a short query keep the order of what is written first: that side is looked through, and the other
         // one looked up in.
-        let kind = if kind == JoinKind::Left && self.effort.is_short() {
+        let kind = if kind == JoinKind::Left && self.effort.is_short() && !is_prelude(&left) {
             std::mem::swap(&mut left, &mut right);
             JoinKind::Right
         } else {
@@ -214,10 +255,16 @@ impl Lowerer {
     }
 
     fn range(&mut self, range: FromIndex, filterable: bool, query: &Query, cx: &mut FromCx) -> Result<Rel> {
-        if let Some(pin) = cx.pins.get(&range).cloned() {
-            return self.pinned(range, pin, query, cx);
-        }
         let entry = &query.ranges[range.0 as usize];
+        if let Some(pin) = cx.pins.get(&range).cloned() {
+            match &entry.kind {
+                // Policies are checked again on the table's row.
+                FromKind::Subquery { query, .. } if query.allowed_of().is_some() => {
+                    self.pins = Pins::from_iter([(FromIndex(0), pin)])
+                }
+                _ => return self.pinned(range, pin, query, cx),
+            }
+        }
         let all: Vec<PlanColumn> =
             entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
         match &entry.kind {
@@ -234,7 +281,7 @@ impl Lowerer {
             }
             FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
             FromKind::Values(rows) => {
-                if rows.iter().flatten().any(has_subquery) {
+                if rows.iter().flatten().any(may_wait) {
                     return self.computed_values(range, rows, &all, query);
                 }
                 let rows = rows
@@ -244,7 +291,7 @@ impl Lowerer {
                 self.leaf(range, Source::Values(Arc::new(rows)), all, query)
             }
             FromKind::Functions { calls, ordinality } => {
-                if calls.iter().any(|f| has_subquery(&f.call)) {
+                if calls.iter().any(|f| may_wait(&f.call)) {
                     let empty = self.one_row()?;
                     return self.functions_over(empty, range, false, query);
                 }
@@ -254,7 +301,7 @@ impl Lowerer {
             }
             FromKind::Subquery { query: inner, .. } => {
                 let lowered = self.query(inner)?;
-                self.named(range, lowered.plan, &lowered.columns, query)
+                self.derived(range, lowered, query)
             }
             FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index } => {
                 self.cte(range, *levels_up, *index, query)
@@ -294,26 +341,45 @@ impl Lowerer {
         let frame = (self.frames.len() - 1).checked_sub(usize::from(levels_up));
         let found = frame.and_then(|f| self.frames[f].get(index as usize)).cloned().flatten();
         let is_recursive = matches!(found, Some(Cte::Recursive(..)));
-        match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
-            Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
-                let around = self.frames.split_off(frames);
-                let lowered = match is_recursive {
-                    true => self.recursive(&body, index as usize),
-                    false => self.query(&body),
-                };
-                self.frames.extend(around);
-                let lowered = lowered?;
-                self.named(range, lowered.plan, &lowered.columns, query)
+        let (mut rel, properties) =
+            match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
+                Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
+                    let around = self.frames.split_off(frames);
+                    let lowered = match is_recursive {
+                        true => self.recursive(&body, index as usize),
+                        false => self.query(&body),
+                    };
+                    self.frames.extend(around);
+                    (self.derived(range, lowered?, query)?, self.query_properties(&body))
+                }
+                Cte::Shared(shared, columns, properties) => {
+                    let mut rel = self.leaf(range, Source::Shared(shared), self.renamed(&columns), query)?;
+                    rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
+                    if rel.scope.is_ordered {
+                        self.effort.stay_single();
+                    }
+                    (rel, properties)
+                }
+                Cte::Work(table, columns) => {
+                    return self.leaf(range, Source::WorkTable(table), self.renamed(&columns), query);
+                }
+            };
+        // A volatile WITH query runs as it is written, without the predicates of its reader.
+        if !properties.allows(Rewrite::Move) {
+            if !is_lazy(&rel.plan) {
+                rel = self.input_for(rel, properties)?;
             }
-            Cte::Shared(shared, columns) => {
-                let columns = self.renamed(&columns);
-                self.leaf(range, Source::Shared(shared), columns, query)
-            }
-            Cte::Work(table, columns) => {
-                let columns = self.renamed(&columns);
-                self.leaf(range, Source::WorkTable(table), columns, query)
-            }
+            rel.plan =
+                self.unary(rel.plan.into(), Work::Barrier, vec![], vec![])?.build().map_err(from_df)?;
         }
+        Ok(rel)
+    }
+
+    /// The rows of a query as an item of FROM.
+    fn derived(&self, range: FromIndex, lowered: Lowered, query: &Query) -> Result<Rel> {
+        let mut rel = self.named(range, lowered.plan, &lowered.columns, query)?;
+        rel.scope.is_ordered = lowered.is_ordered;
+        Ok(rel)
     }
 
     fn renamed(&self, columns: &[PlanColumn]) -> Vec<PlanColumn> {
@@ -382,10 +448,13 @@ impl Lowerer {
         let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
         let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
         // Each member has an access of its own: all conditions are asked of what these give.
-        let Reached { read, bounds, rest } = match is_family {
+        let Reached { read, bounds, mut rest } = match is_family {
             true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
             false => self.reach(&codec, range, &taken)?,
         };
+        // What reads a setting that the statement may change waits for its turn, unless it guards a later predicate.
+        let guards = rest.iter().rposition(|e| !self.is_pinned(e) && may_fail(e)).unwrap_or(0);
+        cx.conjuncts.extend(rest.extract_if(guards.., |e| self.is_pinned(e)));
         let columns: Vec<PlanColumn> = positions
             .iter()
             .map(|at| {
@@ -460,6 +529,18 @@ impl Lowerer {
         }
         Ok(filters)
     }
+}
+
+/// See `FromCx::leaders`: the first item, and for aggregates any.
+fn leaders(query: &Query) -> Vec<FromIndex> {
+    let mut all = vec![];
+    query.from.iter().for_each(|item| ranges_of(item, &mut all));
+    if all.len() == 1 && !query.filter.as_ref().is_some_and(has_subquery) {
+        all.clear();
+    } else if !query.is_grouped() {
+        all.truncate(1);
+    }
+    all
 }
 
 /// The items of FROM that inner joins connect, for any order; `None` when one of them reads another.
@@ -563,15 +644,6 @@ fn guarded(conjuncts: &[Expr]) -> Vec<Expr> {
     out
 }
 
-/// Whether evaluation can end in an error: everything but comparisons and their combinations.
 fn may_fail(e: &Expr) -> bool {
-    rewrite::any(e, &|e| match &e.kind {
-        ExprKind::Call { operator, .. } => {
-            let name = crate::registry::Registry::get().operator(*operator).map_or("", |o| o.name);
-            !matches!(name, "=" | "<>" | "<" | "<=" | ">" | ">=" | "~~" | "!~~" | "~~*" | "!~~*")
-        }
-        ExprKind::Cast { kind, .. } => !matches!(kind, crate::ir::CastKind::Relabel),
-        ExprKind::Case { .. } | ExprKind::Subquery(_) => true,
-        _ => false,
-    })
+    !e.own_properties(None).allows(Rewrite::Unguard)
 }

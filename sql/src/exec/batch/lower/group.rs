@@ -71,8 +71,7 @@ impl Lowerer {
         made.prints = prints;
         self.replace_grouped(query, &made, &known)?;
         let Some(having) = query.having.take() else { return Ok(rel) };
-        let mut conjuncts: Vec<Expr> = conjuncts_of(&having).into_iter().cloned().collect();
-        let rel = self.subqueries(rel, &mut conjuncts)?;
+        let conjuncts: Vec<Expr> = conjuncts_of(&having).into_iter().cloned().collect();
         self.filter(rel, &conjuncts)
     }
 

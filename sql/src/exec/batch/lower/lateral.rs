@@ -70,7 +70,7 @@ impl Lowerer {
             return Err(SqlError::internal("an item of FROM that is no function"));
         };
         let mut exprs: Vec<Expr> = calls.iter().map(|f| f.call.clone()).collect();
-        let mut rel = self.subqueries(rel, &mut exprs)?;
+        let mut rel = self.call_arguments(rel, &mut exprs)?;
         let columns = columns_of(&exprs);
         let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
         let functions = calls.iter().zip(exprs).map(|(function, call)| {

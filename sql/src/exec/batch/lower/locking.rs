@@ -6,7 +6,8 @@ use super::{Cte, Lowered, Lowerer};
 use crate::bind::system_column_type;
 use crate::exec::batch::env::QueryEnv;
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, RowLock, TABLE_OID, Target,
+    ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, Properties, Query, ROW_KEY, RowLock, TABLE_OID,
+    Target,
 };
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
@@ -55,18 +56,18 @@ pub(super) struct Marked {
 impl Lowerer {
     /// Adds to the output of a query that locks rows what tells their parts. `None`: it locks none.
     pub(super) fn mark_rows(&self, query: &mut Query) -> Result<Option<Marked>> {
-        let is_table = |range: FromIndex| query.ranges[range.0 as usize].kind.table().is_some();
-        if !query.locking.iter().any(|lock| is_table(lock.range)) {
+        let is_table = |range: FromIndex| stored(&query.ranges[range.0 as usize].kind).table().is_some();
+        // Rows that policies allow are locked by the query that names their table.
+        if query.allowed_of().is_some() || !query.locking.iter().any(|lock| is_table(lock.range)) {
             return Ok(None);
         }
-        self.effort.stay_single();
         self.env.session.holds_locks.store(true, std::sync::atomic::Ordering::Relaxed);
         let mut ranges = vec![];
         query.from.iter().for_each(|item| collect(item, &mut ranges));
         let mut wanted = wanted_columns(query)?;
         let mut sources = vec![];
         for range in ranges {
-            let kind = &query.ranges[range.0 as usize].kind;
+            let kind = stored(&query.ranges[range.0 as usize].kind);
             let table =
                 kind.table().map(|table| TableCodec::of(&self.env.catalog, table.oid())).transpose()?;
             let numbers = match kind {
@@ -79,7 +80,10 @@ impl Lowerer {
                 columns.push((number, query.targets.len()));
                 let ty = column_type(query, range, number);
                 let column = ColumnRef { levels_up: 0, range, column: number };
-                let expr = Expr::new(ExprKind::Column(column), ty);
+                let expr = match table {
+                    Some(_) => query.system_column(range, number, ty),
+                    None => Expr::new(ExprKind::Column(column), ty),
+                };
                 query.targets.push(Target { expr, name: String::new(), origin: None, junk: true });
             }
             let lock = query.lock_on(range).copied().filter(|_| table.is_some());
@@ -96,7 +100,7 @@ impl Lowerer {
         query.targets = outputs.iter().map(target).collect();
         query.order_by.clear();
         query.locking.clear();
-        (query.limit, query.offset) = (None, None);
+        (query.limit, query.offset, query.with_ties) = (None, None, false);
         Requery {
             query,
             client: self.client.clone(),
@@ -118,10 +122,20 @@ impl Requery {
             next: self.next.clone(),
             effort: Arc::default(),
             order_is_seen: false,
+            statement: Properties::default(),
+            root: 1,
             depth: Cell::new(0),
             pins,
         };
         lowerer.query(&self.query)
+    }
+}
+
+/// An item of FROM, or under row security the table behind it.
+fn stored(kind: &FromKind) -> &FromKind {
+    match kind {
+        FromKind::Subquery { query, .. } if query.allowed_of().is_some() => &query.ranges[0].kind,
+        _ => kind,
     }
 }
 

@@ -3,6 +3,7 @@
 //! INTERSECT and EXCEPT are one grouping over both sides: rows count how often they came from the
 //! left and from the right, and the counts decide.
 
+use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel, Scope, column};
 use crate::exec::batch::leaf::PlanColumn;
 use crate::exec::batch::recursive::{RecursiveNode, Step};
@@ -24,17 +25,22 @@ impl Lowerer {
         let columns: Vec<PlanColumn> =
             set_op.types.iter().map(|ty| PlanColumn { name: self.name("u"), ty: *ty }).collect();
         let sides = sides(set_op).into_iter().map(|(below, side)| self.side(below, &side));
-        let sides = sides.collect::<Result<_>>()?;
+        let sides: Vec<Lowered> = sides.collect::<Result<_>>()?;
+        let is_ordered = (kind, all) == (SetOpKind::Union, true) && sides.iter().any(|side| side.is_ordered);
+        if is_ordered {
+            self.effort.stay_single();
+        }
         let builder = match (kind, all) {
             (SetOpKind::Union, true) => union(sides, &columns, None)?,
             (SetOpKind::Union, false) => self.distinct(union(sides, &columns, None)?, &columns)?,
             _ => self.counted(kind, all, sides, &columns)?,
         };
-        let mut scope = Scope::default();
+        let mut scope = Scope { is_ordered, ..Scope::default() };
         for (i, c) in columns.iter().enumerate() {
             scope.add(FromIndex(0), i as i16 + 1, &c.name, c.ty);
         }
-        Ok(Rel { plan: builder.build().map_err(from_df)?, scope })
+        let rel = Rel { plan: builder.build().map_err(from_df)?, scope };
+        if is_ordered || is_lazy(&rel.plan) { self.in_one_partition(rel) } else { Ok(rel) }
     }
 
     /// A side that stood some levels further below.
@@ -111,7 +117,11 @@ impl Lowerer {
         let step =
             Step { next, table, env: self.env.clone(), columns: columns.clone(), distinct: !set_op.all };
         let node = RecursiveNode::new(first, Arc::new(step)).map_err(from_df)?;
-        Ok(Lowered { plan: LogicalPlan::Extension(Extension { node: Arc::new(node) }), columns })
+        Ok(Lowered {
+            plan: LogicalPlan::Extension(Extension { node: Arc::new(node) }),
+            columns,
+            is_ordered: false,
+        })
     }
 
     fn named_as(&self, lowered: Lowered, columns: &[PlanColumn]) -> Result<LogicalPlan> {

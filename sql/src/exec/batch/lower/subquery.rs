@@ -1,6 +1,7 @@
 //! Subqueries in expressions and lateral FROM items become Apply; their outer columns become
 //! parameters. Set-returning functions of a select list become ProjectSet.
 
+use super::effects::is_lazy;
 use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
 use crate::exec::batch::apply::{ApplyNode, OuterColumn, OuterColumns};
@@ -11,7 +12,9 @@ use crate::exec::batch::unary::{SetCalls, Work};
 use crate::expr::row_comparison;
 use crate::expr::set_function::set_function;
 use crate::ir::rewrite::{self, Asked};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Query, Subquery, SubqueryId, SubqueryKind};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
+};
 use crate::plan::order::key_class;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
@@ -23,10 +26,19 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 impl Lowerer {
-    /// Adds the values of all subqueries in `exprs` to the rows; columns stand in their places.
-    pub(super) fn subqueries(&mut self, mut rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
+    /// Adds the values of all subqueries and volatile expressions in `exprs` to the rows; columns stand in their places.
+    pub(super) fn subqueries(&mut self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
+        let rel = self.movable_subqueries(rel, exprs)?;
+        self.pinned_values(rel, exprs)
+    }
+
+    /// The same for the subqueries of expressions that are not pinned.
+    pub(super) fn movable_subqueries(&mut self, mut rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
         let mut known: Vec<(SubqueryId, Option<String>, Expr)> = vec![];
         for e in exprs {
+            if self.is_pinned(e) {
+                continue;
+            }
             while let Some(Asked { subquery, ty, guard }) = rewrite::take_subquery(e) {
                 let id = subquery.id;
                 let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
@@ -48,16 +60,42 @@ impl Lowerer {
         Ok(rel)
     }
 
-    fn apply(&mut self, rel: &mut Rel, subquery: Subquery, ty: TypeRef, guard: Option<Expr>) -> Result<Expr> {
-        let Subquery { kind, mut query, .. } = subquery;
-        if matches!(kind, SubqueryKind::Scalar)
-            && let Some(value) = self.unnest_aggregate(rel, &query, ty)?
-        {
-            return Ok(value);
+    /// A correlated aggregate as a join, which computes it for all rows at once and in any order.
+    fn decorrelate(
+        &mut self,
+        rel: &mut Rel,
+        query: &Query,
+        ty: TypeRef,
+        guard: Option<&Expr>,
+    ) -> Result<Option<Expr>> {
+        let rewrite = if guard.is_some() { Rewrite::Unguard } else { Rewrite::Move };
+        if !self.query_properties(query).allows(rewrite) || is_lazy(&rel.plan) {
+            return Ok(None);
         }
-        let mut outer = self.outer_columns(&mut query, &rel.scope)?;
-        let (lowered, env) = self.nested(&query)?;
-        let mut left_count = 0;
+        let rows = Properties { is_ordered: rel.scope.is_ordered, ..self.statement };
+        if rows.allows(Rewrite::Reorder) {
+            return self.unnest_aggregate(rel, query, ty);
+        }
+        let (plan, ordinal) = self.numbered(rel.plan.clone())?;
+        let mut joined = Rel { plan, scope: rel.scope.clone() };
+        let value = self.unnest_aggregate(&mut joined, query, ty)?;
+        if value.is_some() {
+            *rel = Rel { plan: self.restore_order(joined.plan, ordinal)?, scope: joined.scope };
+        }
+        Ok(value)
+    }
+
+    /// The plan of a subquery, the columns of `scope` that it reads, and the values that its rows are compared with.
+    pub(super) fn subplan(
+        &self,
+        subquery: Subquery,
+        ty: TypeRef,
+        scope: &Scope,
+    ) -> Result<(Arc<SubPlan>, Vec<OuterColumn>, Vec<Expr>)> {
+        let Subquery { kind, mut query, .. } = subquery;
+        let outer = self.outer_columns(&mut query, scope)?;
+        let (lowered, env) = self.nested(&query, matches!(kind, SubqueryKind::Array))?;
+        let mut compared = vec![];
         let kind = match kind {
             SubqueryKind::Scalar => Kind::Scalar,
             SubqueryKind::Exists => Kind::Exists,
@@ -65,8 +103,7 @@ impl Lowerer {
                 let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem);
                 Kind::Array(element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?)
             }
-            SubqueryKind::Quantified { all, mut left, op, functions, negated } => {
-                *rel = self.subqueries(rel.clone(), &mut left)?;
+            SubqueryKind::Quantified { all, left, op, functions, negated } => {
                 let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();
                 let same = left.iter().zip(&lowered.columns).all(|(l, r)| {
                     have_one_key(l.ty.oid, r.ty.oid) && key_class(l.ty.oid, &self.env.catalog).is_ok()
@@ -77,21 +114,40 @@ impl Lowerer {
                     && functions.iter().all(|f| is_equality(*f));
                 let rights: Vec<TypeRef> = lowered.columns.iter().map(|c| c.ty).collect();
                 let comparison = row_comparison(&types, &rights, op, &functions)?;
-                left_count = left.len();
-                outer.extend(self.left_columns(rel, &left)?);
+                compared = left;
                 Kind::Quantified { all, negated, comparison, hashed }
             }
         };
+        // An uncorrelated subquery runs once, even a volatile one. The body of a function runs for each call.
+        let has_effects = (!outer.is_empty() || query.of_function)
+            && !self.query_properties(&query).within(self.statement).allows(Rewrite::Move);
+        let sub = SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns };
+        Ok((Arc::new(sub), outer, compared))
+    }
+
+    fn apply(&mut self, rel: &mut Rel, subquery: Subquery, ty: TypeRef, guard: Option<Expr>) -> Result<Expr> {
+        if matches!(subquery.kind, SubqueryKind::Scalar)
+            && let Some(value) = self.decorrelate(rel, &subquery.query, ty, guard.as_ref())?
+        {
+            return Ok(value);
+        }
+        let (sub, mut outer, mut left) = self.subplan(subquery, ty, &rel.scope)?;
+        if !left.is_empty() {
+            for value in left.iter_mut().filter(|value| !self.properties(value).allows(Rewrite::Unguard)) {
+                if let Some(guard) = &guard {
+                    *value = value.clone().only_if(guard);
+                }
+            }
+            *rel = self.subqueries(rel.clone(), &mut left)?;
+            outer.extend(self.left_columns(rel, &left)?);
+        }
         let guard = match guard {
             Some(guard) => self.left_columns(rel, &[guard])?.pop().map(|guard| guard.column),
             None => None,
         };
-        let has_effects = self.query_has_effects(&query);
-        let sub =
-            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
         let name = self.name("q");
         let added = vec![PlanColumn { name: name.clone(), ty }];
-        let reads = OuterColumns { columns: outer, left: left_count, guard };
+        let reads = OuterColumns { columns: outer, left: left.len(), guard };
         let node = ApplyNode::new(rel.plan.clone(), sub, reads, added, self.env.clone());
         rel.plan = LogicalPlan::Extension(Extension { node: Arc::new(node.map_err(from_df)?) });
         let mut scope = std::mem::take(&mut rel.scope);
@@ -142,7 +198,7 @@ impl Lowerer {
     }
 
     /// Plans a subquery with an environment of its own.
-    fn nested(&self, query: &Query) -> Result<(super::Lowered, Arc<QueryEnv>)> {
+    fn nested(&self, query: &Query, order_is_seen: bool) -> Result<(super::Lowered, Arc<QueryEnv>)> {
         let env = self.env.nested();
         let mut most = self.params;
         let mut copy = query.clone();
@@ -159,7 +215,9 @@ impl Lowerer {
             frames: self.frames.clone(),
             next: self.next.clone(),
             effort: self.effort.clone(),
-            order_is_seen: false,
+            order_is_seen,
+            statement: self.statement,
+            root: self.depth.get() + 1,
             depth: Cell::new(self.depth.get()),
             pins: Default::default(),
         };
@@ -177,11 +235,12 @@ impl Lowerer {
     ) -> Result<Rel> {
         let mut query = query.clone();
         let outer = self.outer_columns(&mut query, &left.scope)?;
-        let (lowered, env) = self.nested(&query)?;
+        let (lowered, env) = self.nested(&query, self.order_is_seen)?;
         let added: Vec<PlanColumn> =
             lowered.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
         let kind = Kind::Lateral { outer: outer_join };
-        let has_effects = self.query_has_effects(&query);
+        let properties = self.query_properties(&query);
+        let (left, has_effects) = (self.input_for(left, properties)?, !properties.allows(Rewrite::Move));
         let sub =
             Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
         let reads = OuterColumns { columns: outer, left: 0, guard: None };
@@ -217,10 +276,11 @@ impl Lowerer {
         mut rel: Rel,
         calls: &[(String, Expr)],
     ) -> Result<(Rel, Vec<Expr>)> {
-        let columns = columns_of(&calls.iter().map(|(_, call)| call.clone()).collect::<Vec<_>>());
+        let mut exprs: Vec<Expr> = calls.iter().map(|(_, call)| call.clone()).collect();
+        rel = self.call_arguments(rel, &mut exprs)?;
+        let columns = columns_of(&exprs);
         let slots = |c: ColumnRef| columns.iter().position(|known| *known == c);
-        let functions =
-            calls.iter().map(|(_, call)| set_function(call, &slots)).collect::<Result<Vec<_>>>()?;
+        let functions = exprs.iter().map(|call| set_function(call, &slots)).collect::<Result<Vec<_>>>()?;
         let reads = columns.iter().map(|c| rel.scope.get(*c).map(|s| (s.column.clone(), s.ty.oid)));
         let reads = reads.collect::<Result<Vec<_>>>()?;
         let added: Vec<PlanColumn> =

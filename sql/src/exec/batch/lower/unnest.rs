@@ -9,8 +9,8 @@ use super::from::{has_subquery, take_inner_conditions};
 use super::{Lowerer, Rel, column};
 use crate::catalog::Descriptor;
 use crate::ir::{
-    ColumnRef, Distinct, Expr, ExprKind, FromItem, FromKind, JoinKind, Query, Subquery, SubqueryKind, Target,
-    rewrite,
+    ColumnRef, Distinct, Expr, ExprKind, FromItem, FromKind, JoinKind, Query, Rewrite, Subquery,
+    SubqueryKind, Target, rewrite,
 };
 use crate::plan::conjuncts_of;
 use crate::registry::Registry;
@@ -99,9 +99,8 @@ impl Lowerer {
             && query.windows.is_empty()
             && query.limit.is_none()
             && query.offset.is_none()
-            && query.locking.is_empty()
             && !matches!(query.distinct, Distinct::On(_))
-            && !query.targets.iter().any(|t| returns_set(&t.expr));
+            && !query.targets.iter().any(|t| t.expr.returns_set());
         if !plain {
             return Ok(None);
         }
@@ -109,6 +108,9 @@ impl Lowerer {
     }
 
     fn cut_where(&self, query: &Query) -> Result<Option<Cut>> {
+        if !self.query_properties(query).allows(Rewrite::Move) {
+            return Ok(None);
+        }
         let mut query = query.clone();
         let mut conjuncts: Vec<Expr> = vec![];
         if let Some(filter) = query.filter.take() {
@@ -196,7 +198,6 @@ impl Lowerer {
             && query.windows.is_empty()
             && query.limit.is_none()
             && query.offset.is_none()
-            && query.locking.is_empty()
             && matches!(query.distinct, Distinct::No);
         let [output] = &query.targets[..] else { return Ok(None) };
         if !alone || !null_without_rows(&output.expr) {
@@ -318,10 +319,6 @@ fn split_equality(tie: &Expr) -> Option<(Expr, Expr)> {
 
 fn equality(function: Oid) -> Option<Oid> {
     Registry::get().equality(function).map(|o| o.oid)
-}
-
-fn returns_set(e: &Expr) -> bool {
-    rewrite::any(e, &|e| matches!(e.kind, ExprKind::SetCall { .. }))
 }
 
 /// Whether an expression over aggregates is null when there are no rows.

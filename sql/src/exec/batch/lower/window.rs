@@ -97,7 +97,7 @@ impl Lowerer {
         });
         let sort = sort.collect::<Result<Vec<_>>>()?;
         if !sort.is_empty() {
-            builder = builder.sort(sort).map_err(from_df)?;
+            builder = self.sort(builder, sort, &rel.scope)?;
         }
         let work = WindowWork {
             partition: spec.partition_by.iter().map(|e| e.ty.oid).collect(),
