@@ -1,9 +1,10 @@
 //! Queries in FROM that only choose rows and compute columns become a part of the query around them: its conditions
 //! choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
-//! tables, so that only the rows that come out are locked.
+//! tables, so that only the rows that come out are locked. `push_down`: predicates for the queries that remain.
 
-use super::nested::all_of;
-use crate::bind::{conjuncts_of, runs_statements, same_expr};
+mod push_down;
+
+use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
@@ -12,6 +13,7 @@ use crate::ir::{
 };
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
+use push_down::push_predicates;
 use rustc_hash::FxHashMap;
 
 /// Where in FROM a query stands.
@@ -75,60 +77,6 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
 
 fn is_subquery(query: &Query, range: FromIndex) -> bool {
     matches!(query.ranges[range.0 as usize].kind, FromKind::Subquery { .. })
-}
-
-/// Subqueries that hide or lock rows and could not be merged get copies of the predicates on them: to choose their keys by,
-/// and to lock no row that a predicate rejects.
-fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
-    let Some(filter) = &query.filter else { return Ok(()) };
-    for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
-        let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { continue };
-        let is_free = query.from.iter().find_map(|item| place_of(item, range, true)) == Some(Place::Free);
-        if is_free && (inner.secured || inner.properties(None).locks_rows) {
-            copy_predicates(filter, range, inner, catalog)?;
-            push_predicates(inner, catalog)?;
-        }
-    }
-    Ok(())
-}
-
-fn copy_predicates(
-    filter: &Expr,
-    range: FromIndex,
-    inner: &mut Query,
-    catalog: &CatalogSnapshot,
-) -> Result<()> {
-    let properties = inner.properties(None);
-    if !properties.allows(Rewrite::PushLeakproof)
-        || inner.targets.iter().any(|target| target.expr.returns_set())
-    {
-        return Ok(());
-    }
-    let target =
-        |number: i16| inner.targets.get(usize::try_from(number - 1).ok()?).map(|target| &target.expr);
-    let is_foreign = |e: &Expr| match &e.kind {
-        ExprKind::Column(c) => c.levels_up > 0 || c.range != range || target(c.column).is_none(),
-        kind => matches!(kind, ExprKind::Subquery(_)),
-    };
-    let leaks = |e: &Expr| !e.is_leakproof() && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
-    let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
-    for conjunct in conjuncts_of(filter).into_iter().filter(|e| !rewrite::any(e, &is_foreign)) {
-        let mut copy = conjunct.clone();
-        rewrite::replace(&mut copy, &mut |e| match &e.kind {
-            ExprKind::Column(c) => Ok(target(c.column).cloned()),
-            _ => Ok(None),
-        })?;
-        let is_safe = properties.allows(Rewrite::PushPredicate)
-            || !(runs_statements(&copy) || rewrite::any(&copy, &leaks));
-        if is_safe
-            && copy.properties(Some(catalog)).allows(Rewrite::Move)
-            && !all.iter().any(|known| same_expr(known, &copy))
-        {
-            all.push(copy);
-        }
-    }
-    inner.filter = all_of(all);
-    Ok(())
 }
 
 fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {

@@ -195,6 +195,13 @@ struct Recipe {
 }
 
 impl Recipe {
+    /// What an outer join adds to a row without a match.
+    fn nulls(&self) -> Result<RecordBatch> {
+        let mut builder = BatchBuilder::new(&self.added);
+        builder.push(vec![Datum::Null; self.added.len()].iter())?;
+        builder.finish()
+    }
+
     /// Whether the subquery has one value for all rows.
     fn is_constant(&self) -> bool {
         self.outer.is_empty()
@@ -273,7 +280,7 @@ impl ExecutionPlan for ApplyExec {
         let recipe = self.recipe.clone();
         let runner = Runner::new(recipe.sub.clone(), recipe.plan.clone(), context, recipe.env.params());
         let constant = self.constant.clone();
-        let running = Running { input, recipe, runner, constant, schema: self.schema() };
+        let running = Running { input, recipe, runner, constant, schema: self.schema(), unread: None };
         Ok(adapt_df(self.schema(), stream::try_unfold(running, |r| async move { df(r.next().await) })))
     }
 }
@@ -282,22 +289,49 @@ struct Running {
     input: SendableRecordBatchStream,
     recipe: Arc<Recipe>,
     runner: Runner,
+    /// An outer row, and the rest of its volatile lateral subquery: that runs as far as its rows are asked for.
+    unread: Option<(RecordBatch, SendableRecordBatchStream)>,
     constant: Arc<OnceCell<RecordBatch>>,
     schema: SchemaRef,
 }
 
 impl Running {
     async fn next(mut self) -> Result<Option<(RecordBatch, Running)>> {
+        if let Some(batch) = self.next_unread().await? {
+            return Ok(Some((batch, self)));
+        }
         while let Some(batch) = self.input.next().await {
             let batch = batch.map_err(from_df)?;
             let batch = match self.recipe.sub.kind {
                 _ if batch.num_rows() == 0 => continue,
+                Kind::Lateral { outer } if self.recipe.sub.has_effects && batch.num_rows() == 1 => {
+                    self.unread = Some((batch.clone(), self.runner.start(&self.outer_values(&batch, 0)?)?));
+                    match self.next_unread().await? {
+                        Some(joined) => joined,
+                        None if outer => glue(&self.schema, &batch, &self.recipe.nulls()?)?,
+                        None => continue,
+                    }
+                }
                 Kind::Lateral { outer } => self.lateral(&batch, outer).await?,
                 _ if self.recipe.is_constant() => self.constant(&batch).await?,
                 _ => self.values(&batch).await?,
             };
             if batch.num_rows() > 0 {
                 return Ok(Some((batch, self)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn next_unread(&mut self) -> Result<Option<RecordBatch>> {
+        while let Some((outer, inner)) = &mut self.unread {
+            match inner.next().await.transpose().map_err(from_df)? {
+                Some(rows) if rows.num_rows() == 0 => {}
+                Some(rows) => {
+                    return glue(&self.schema, &super::unary::take(outer, vec![0; rows.num_rows()])?, &rows)
+                        .map(Some);
+                }
+                None => self.unread = None,
             }
         }
         Ok(None)
@@ -345,16 +379,11 @@ impl Running {
     async fn lateral(&mut self, batch: &RecordBatch, keep: bool) -> Result<RecordBatch> {
         let added_schema = super::leaf::schema_of(&self.recipe.added);
         let (mut rows, mut parts) = (vec![], vec![]);
-        let missing = || {
-            let mut builder = BatchBuilder::new(&self.recipe.added);
-            builder.push(vec![Datum::Null; self.recipe.added.len()].iter())?;
-            builder.finish()
-        };
         for row in 0..batch.num_rows() {
             let values = self.outer_values(batch, row)?;
             let mut found = self.runner.batches(&values).await?;
             if keep && found.iter().all(|b| b.num_rows() == 0) {
-                found = vec![missing()?];
+                found = vec![self.recipe.nulls()?];
             }
             for part in found {
                 rows.extend(std::iter::repeat_n(row as u32, part.num_rows()));

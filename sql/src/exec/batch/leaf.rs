@@ -54,7 +54,8 @@ pub(super) fn schema_of(columns: &[PlanColumn]) -> SchemaRef {
 #[derive(Clone, Debug)]
 pub(super) enum Source {
     Table(TableSource),
-    Values(Arc<Vec<Vec<Compiled>>>),
+    /// The rows, and how many of them are evaluated at once.
+    Values(Arc<Vec<Vec<Compiled>>>, usize),
     Functions {
         calls: Arc<Vec<SetFunction>>,
         ordinality: bool,
@@ -186,7 +187,7 @@ impl Leaf {
             }
             Source::Shared(shared) => LeafSource::Shared { shared: shared.plan(state).await?, kept },
             Source::WorkTable(table) => LeafSource::WorkTable { table: table.clone(), kept },
-            Source::Values(rows) => LeafSource::Values { rows: rows.clone(), kept },
+            Source::Values(rows, step) => LeafSource::Values { step: *step, rows: rows.clone(), kept },
             Source::Functions { calls, ordinality } => {
                 LeafSource::Functions { calls: calls.clone(), ordinality: *ordinality, kept }
             }
@@ -200,7 +201,7 @@ impl Leaf {
 /// A source with the columns that are asked for.
 #[derive(Debug)]
 enum LeafSource {
-    Values { rows: Arc<Vec<Vec<Compiled>>>, kept: Vec<usize> },
+    Values { rows: Arc<Vec<Vec<Compiled>>>, step: usize, kept: Vec<usize> },
     Functions { calls: Arc<Vec<SetFunction>>, ordinality: bool, kept: Vec<usize> },
     Shared { shared: Arc<Shared>, kept: Vec<usize> },
     WorkTable { table: Arc<WorkTable>, kept: Vec<usize> },
@@ -281,9 +282,18 @@ impl ExecutionPlan for LeafExec {
         let env = self.env.clone();
         let params = env.params();
         Ok(match &self.source {
-            LeafSource::Values { rows, kept } => {
-                let (rows, kept) = (rows.clone(), kept.clone());
-                adapt(schema, stream::once(async move { values_batch(&rows, &kept, &env, &params, builder) }))
+            LeafSource::Values { rows, step, kept } => {
+                let (rows, step, kept, mut builder) = (rows.clone(), *step, kept.clone(), builder);
+                let batches = (0..rows.len()).step_by(step).map(move |first| {
+                    values_batch(
+                        &rows[first..rows.len().min(first + step)],
+                        &kept,
+                        &env,
+                        &params,
+                        &mut builder,
+                    )
+                });
+                adapt(schema, stream::iter(batches))
             }
             LeafSource::Functions { calls, ordinality, kept } => {
                 let (calls, ordinality, kept) = (calls.clone(), *ordinality, kept.clone());
@@ -379,7 +389,7 @@ fn values_batch(
     kept: &[usize],
     env: &QueryEnv,
     params: &[Datum],
-    mut builder: BatchBuilder,
+    builder: &mut BatchBuilder,
 ) -> Result<RecordBatch> {
     let eval = env.eval(params);
     for row in rows {

@@ -1,29 +1,33 @@
 //! LIMIT and OFFSET whose counts are only known when the query runs, and FETCH … WITH TIES.
 
 use super::column::ColumnReader;
+use super::subplan::{Runner, SubPlan};
 use super::unary::take;
 use crate::plan::row_key;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use datafusion::arrow::array::RecordBatch;
+use std::sync::Arc;
 
-/// Columns read, in this order: limit, offset, then the sort keys that ties share.
-#[derive(Clone, Copy, Debug)]
+/// It reads the sort keys that ties share.
+#[derive(Debug)]
 pub(super) struct LimitWork {
     pub(super) ties: bool,
+    /// One row: the offset, then the limit. It runs before the first row of the input is asked for.
+    pub(super) counts: Arc<SubPlan>,
 }
 
 /// A running limit.
 #[derive(Default)]
 pub(super) struct LimitRun {
-    counts: Option<Counts>,
+    counts: Counts,
     /// Rows seen so far.
     seen: u64,
     /// Sort key of the last row within the limit.
     last: Option<Vec<u8>>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Counts {
     skip: u64,
     /// Number of the first row behind the limit.
@@ -31,24 +35,30 @@ struct Counts {
 }
 
 impl LimitRun {
+    /// Evaluates the counts; `false`: no row is wanted.
+    pub(super) async fn start(&mut self, counts: Runner) -> Result<bool> {
+        let rows = counts.run(&[], |_| Ok(true)).await?;
+        let Some([offset, limit]) = rows.first().map(Vec::as_slice) else {
+            return Err(SqlError::internal("a limit without its counts"));
+        };
+        self.counts = Counts::new(limit, offset)?;
+        Ok(self.counts.end > self.counts.skip)
+    }
+
     /// The rows of a batch that stay, and whether there can be more.
     pub(super) fn push(
         &mut self,
-        work: LimitWork,
+        work: &LimitWork,
         reads: &[(usize, Oid)],
         batch: &RecordBatch,
     ) -> Result<(RecordBatch, bool)> {
         let readers = reads.iter().map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty));
         let readers = readers.collect::<Result<Vec<_>>>()?;
-        let mut kept = vec![];
+        let (counts, mut kept) = (self.counts, vec![]);
         for row in 0..batch.num_rows() {
-            let counts = match self.counts {
-                Some(counts) => counts,
-                None => *self.counts.insert(Counts::new(&readers[0].get(row)?, &readers[1].get(row)?)?),
-            };
             let number = self.seen;
             self.seen += 1;
-            if number < counts.skip && counts.end > counts.skip {
+            if number < counts.skip {
                 continue;
             }
             let within = number < counts.end;
@@ -56,8 +66,8 @@ impl LimitRun {
                 return Ok((take(batch, kept)?, false));
             }
             if work.ties {
-                let values = readers[2..].iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
-                let typed: Vec<_> = reads[2..].iter().map(|(_, ty)| *ty).zip(&values).collect();
+                let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
+                let typed: Vec<_> = reads.iter().map(|(_, ty)| *ty).zip(&values).collect();
                 let mut key = vec![];
                 row_key(&typed, &mut key)?;
                 if !within && self.last.as_ref() != Some(&key) {
@@ -67,7 +77,7 @@ impl LimitRun {
             }
             kept.push(row as u32);
         }
-        let has_more = work.ties || self.counts.is_none_or(|counts| self.seen < counts.end);
+        let has_more = work.ties || self.seen < counts.end;
         Ok((take(batch, kept)?, has_more))
     }
 }

@@ -7,12 +7,13 @@
 //!   Apply.
 //! - `input_order`: sorted subqueries whose order shows in the answer.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
-//! - here: a query's clauses in their order, CTEs, LIMIT.
+//! - `cte`: WITH. Here: a query's clauses in their order, LIMIT.
 //!
 //! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
 //! `FIRST_MADE`, and stands in the expression where the call stood.
 
 mod columnwise;
+mod cte;
 mod effects;
 mod effort;
 mod expr;
@@ -44,10 +45,7 @@ use super::shared::{SharedPlan, WorkTable};
 use super::unary::{UnaryNode, Work};
 use crate::expr::compile;
 use crate::ir::expand::{FIRST_MADE, expand_ranges};
-use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, Subquery,
-    SubqueryId, SubqueryKind, Target, rewrite,
-};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Target, rewrite};
 use crate::plan::pull_up;
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
@@ -209,7 +207,7 @@ impl Lowerer {
     fn query_in_frame(&mut self, mut query: Query) -> Result<Lowered> {
         let pins = std::mem::take(&mut self.pins);
         // The queries of a modification have not been flattened yet.
-        if self.depth.get() == 1 && self.statement.locks_rows && pins.is_empty() {
+        if self.depth.get() == 1 && !self.statement.allows(Rewrite::Prefetch) && pins.is_empty() {
             pull_up(&mut query, &self.env.catalog)?;
         }
         self.settle(&mut query)?;
@@ -241,61 +239,6 @@ impl Lowerer {
             Ok(())
         })?;
         expand_ranges(query)
-    }
-
-    /// CTEs that are read more than once, or asked to be, become shared results. A volatile one runs once, whatever it asks for.
-    fn ctes(&mut self, query: &Query) -> Result<()> {
-        let here = self.frames.len() - 1;
-        for (index, cte) in query.ctes.iter().enumerate() {
-            let CteBody::Query(body) = &cte.body else {
-                return Err(SqlError::not_built("INSERT, UPDATE or DELETE in WITH"));
-            };
-            let readers = readers(query, index as u32);
-            let properties = self.query_properties(body);
-            let is_shared = match properties.allows(Rewrite::Move) {
-                false => readers > 1 || !is_read_once(query, 0, index as u32),
-                true if cte.recursive => readers > 1,
-                true => cte.materialized.unwrap_or(readers > 1),
-            };
-            let planned = if readers == 0 {
-                None
-            } else if cte.recursive && is_shared {
-                let lowered = self.recursive(body, index)?;
-                Some(self.shared(lowered, body))
-            } else if cte.recursive {
-                Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
-            } else if is_shared {
-                // Any of its readers may show its order.
-                let is_seen = std::mem::replace(&mut self.order_is_seen, true);
-                let lowered = self.query(body)?;
-                self.order_is_seen = is_seen;
-                Some(self.shared(lowered, body))
-            } else {
-                Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
-            };
-            self.frames[here].push(planned);
-        }
-        Ok(())
-    }
-
-    /// Inside of a recursive term, what reads other CTEs is computed again in every round.
-    fn shared(&self, lowered: Lowered, body: &Query) -> Cte {
-        let mut reads_ctes = false;
-        body.for_each_query(0, &mut |query, depth| {
-            reads_ctes |= query.ranges.iter().any(|entry| {
-                matches!(entry.kind, FromKind::Cte { levels_up, .. } | FromKind::WorkTable { levels_up, .. } if levels_up > depth)
-            });
-        });
-        let around = self.frames.iter().flatten().filter_map(|cte| match cte {
-            Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
-            _ => None,
-        });
-        let properties = Properties { is_ordered: lowered.is_ordered, ..self.query_properties(body) };
-        Cte::Shared(
-            SharedPlan::new(lowered.plan, self.env.clone(), around.collect(), properties),
-            lowered.columns,
-            properties,
-        )
     }
 
     /// A projection to `exprs` alone, under the names of `columns`.
@@ -348,7 +291,7 @@ impl Lowerer {
         Ok(fetch.map(|fetch| fetch.saturating_add(skip)))
     }
 
-    /// A limit whose counts are columns: subqueries and outer values are known when the query runs.
+    /// A limit whose counts are known when the query runs: they have subqueries, outer values or volatile calls.
     fn running_limit(
         &mut self,
         builder: LogicalPlanBuilder,
@@ -357,21 +300,12 @@ impl Lowerer {
     ) -> Result<LogicalPlanBuilder> {
         let int8 = TypeRef::of(Oid::INT8);
         let count = |e: &Option<Expr>| e.clone().unwrap_or_else(|| Expr::constant(Datum::Null, int8));
-        let mut counts = [count(&query.limit), count(&query.offset)];
-        counts.iter_mut().filter(|count| expr::is_volatile(count)).try_for_each(evaluate_once)?;
-        let rel = Rel { plan: builder.build().map_err(from_df)?, scope: Scope::default() };
-        let rel = self.subqueries(rel, &mut counts)?;
-        let mut projected: Vec<DfExpr> =
-            rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
-        let mut reads = vec![];
-        for count in &counts {
-            let name = self.name("n");
-            projected.push(self.expr(count, &rel.scope)?.alias(&name));
-            reads.push((Column::from_name(name), Oid::INT8));
-        }
-        reads.extend(keys.iter().map(|c| (Column::from_name(&c.name), c.ty.oid)));
-        let builder = LogicalPlanBuilder::from(rel.plan).project(projected).map_err(from_df)?;
-        self.unary(builder, Work::Limit(LimitWork { ties: query.with_ties }), reads, vec![])
+        let mut counts = [count(&query.offset), count(&query.limit)];
+        counts.iter_mut().try_for_each(|count| rewrite::sink(count, 1))?;
+        let counts =
+            self.row_subplan(&Query { targets: counts.map(Target::of).into(), ..Query::default() }, false)?;
+        let reads = keys.iter().map(|c| (Column::from_name(&c.name), c.ty.oid)).collect();
+        self.unary(builder, Work::Limit(LimitWork { counts, ties: query.with_ties }), reads, vec![])
     }
 
     /// The value of LIMIT or OFFSET; null means none.
@@ -399,62 +333,7 @@ fn has_running_limit(query: &Query) -> bool {
         || query.limit.iter().chain(&query.offset).any(|e| rewrite::any(e, &varies) || expr::is_volatile(e))
 }
 
-/// Makes an expression that reads no columns a subquery, which has one value for all rows.
-fn evaluate_once(e: &mut Expr) -> Result<()> {
-    rewrite::sink(e, 1)?;
-    let query = Query { targets: vec![Target::of(e.clone())], ..Query::default() };
-    e.kind =
-        ExprKind::Subquery(Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query }));
-    Ok(())
-}
-
-/// Whether a CTE is read in a place that runs once for each run of `query`.
-fn is_read_once(query: &Query, depth: u16, wanted: u32) -> bool {
-    query.ranges.iter().any(|entry| match &entry.kind {
-        FromKind::Cte { levels_up, index } => (*levels_up, *index) == (depth, wanted),
-        FromKind::Subquery { query, lateral: false } => is_read_once(query, depth + 1, wanted),
-        _ => false,
-    })
-}
-
 /// A column of the plan, by its name as it is.
 fn column(name: &str) -> DfExpr {
     DfExpr::Column(Column::from_name(name))
-}
-
-/// How many places read a CTE of this query.
-fn readers(query: &Query, index: u32) -> usize {
-    count_readers(query, 0, index)
-}
-
-fn count_readers(query: &Query, depth: u16, wanted: u32) -> usize {
-    let mut count = 0;
-    for entry in &query.ranges {
-        match &entry.kind {
-            FromKind::Cte { levels_up, index } if *levels_up == depth && *index == wanted => count += 1,
-            FromKind::Subquery { query, .. } => count += count_readers(query, depth + 1, wanted),
-            _ => {}
-        }
-    }
-    for cte in &query.ctes {
-        if let CteBody::Query(body) = &cte.body {
-            count += count_readers(body, depth + 1, wanted);
-        }
-    }
-    if let Some(set_op) = &query.set_op {
-        count +=
-            count_readers(&set_op.left, depth + 1, wanted) + count_readers(&set_op.right, depth + 1, wanted);
-    }
-    // A subquery in an expression may run many times: it counts twice.
-    let mut inner = 0;
-    let mut copy = query.clone();
-    let visited = rewrite::query(&mut copy, depth, &mut |e, at| {
-        if let ExprKind::Subquery(subquery) = &e.kind
-            && at == depth
-        {
-            inner += 2 * count_readers(&subquery.query, depth + 1, wanted);
-        }
-        Ok(())
-    });
-    count + if visited.is_ok() { inner } else { 0 }
 }

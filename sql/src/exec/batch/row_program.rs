@@ -86,13 +86,9 @@ impl ProgramRun {
         schema: SchemaRef,
         context: &Arc<TaskContext>,
     ) -> ProgramRun {
-        let runners =
-            program.subplans.iter().zip(&recipe.subplans).map(|(sub, plan)| {
-                Runner::new(sub.clone(), plan.clone(), context.clone(), recipe.env.params())
-            });
         let row = RowState {
             slots: vec![Datum::Null; program.slots],
-            runners: runners.collect(),
+            runners: recipe.runners(context),
             results: vec![None; program.subplans.len()],
         };
         let batch = RecordBatch::new_empty(input.schema());

@@ -22,7 +22,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::{execute_stream, reset_plan_states};
 use futures::StreamExt;
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Answers kept for outer values seen before.
 const MEMO: usize = 10_000;
@@ -58,12 +58,19 @@ pub(super) struct SubPlan {
     pub(super) columns: Vec<PlanColumn>,
     /// It runs for each outer row, also for one with the values of another.
     pub(super) has_effects: bool,
+    /// The value of one that runs once in its statement, however often the plan around it runs.
+    pub(super) once: Option<OnceLock<Datum>>,
 }
 
 impl SubPlan {
     pub(super) async fn physical(&self, state: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
         let plan = state.create_physical_plan(&self.logical).await?;
-        Ok(if matches!(self.kind, Kind::Scalar | Kind::Exists) { plan } else { gathered(plan, None) })
+        let may_stop_early = match self.kind {
+            Kind::Scalar | Kind::Exists => true,
+            Kind::Array(_) => false,
+            Kind::Quantified { .. } | Kind::Lateral { .. } => self.has_effects,
+        };
+        Ok(if may_stop_early { plan } else { gathered(plan, None) })
     }
 }
 
@@ -112,7 +119,7 @@ impl Runner {
             let rows = match self.rows.get(&key) {
                 Some(rows) => rows.clone(),
                 None => {
-                    let rows = Arc::new(self.quantified_rows(outer).await?);
+                    let rows = Arc::new(self.quantified_rows(outer, left).await?);
                     // One set of rows may be large: only an uncorrelated subquery's is worth keeping.
                     self.rows.clear();
                     self.rows.insert(key, rows.clone());
@@ -121,11 +128,13 @@ impl Runner {
             };
             return self.quantified(&rows, left);
         }
-        if let Some(value) = self.memo.get(&key) {
+        if let Some(value) = self.memo.get(&key).or_else(|| self.sub.once.as_ref()?.get()) {
             return Ok(value.clone());
         }
         let value = self.compute(outer).await?;
-        if self.memo.len() < MEMO {
+        if let Some(once) = &self.sub.once {
+            once.get_or_init(|| value.clone());
+        } else if self.memo.len() < MEMO {
             self.memo.insert(key, value.clone());
         }
         Ok(value)
@@ -133,8 +142,8 @@ impl Runner {
 
     async fn compute(&self, outer: &[Datum]) -> Result<Datum> {
         match self.sub.kind {
-            Kind::Exists => Ok(Datum::Bool(!self.run(outer, 1).await?.is_empty())),
-            Kind::Scalar => match &self.run(outer, 2).await?[..] {
+            Kind::Exists => Ok(Datum::Bool(!self.run(outer, |_| Ok(true)).await?.is_empty())),
+            Kind::Scalar => match &self.run(outer, |rows| Ok(rows.len() == 2)).await?[..] {
                 [] => Ok(Datum::Null),
                 [row] => Ok(row.first().cloned().unwrap_or(Datum::Null)),
                 _ => Err(SqlError::new(
@@ -143,7 +152,7 @@ impl Runner {
                 )),
             },
             Kind::Array(element) => {
-                let rows = self.run(outer, usize::MAX).await?;
+                let rows = self.run(outer, |_| Ok(false)).await?;
                 let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();
                 let of_arrays = self.sub.columns.first().is_some_and(|c| is_array(c.ty.oid));
                 if of_arrays && !values.is_empty() {
@@ -157,8 +166,12 @@ impl Runner {
         }
     }
 
-    /// Runs the subquery; stops after `most` rows.
-    async fn run(&self, outer: &[Datum], most: usize) -> Result<Vec<Vec<Datum>>> {
+    /// Runs the subquery until the rows so far are enough.
+    pub(super) async fn run(
+        &self,
+        outer: &[Datum],
+        are_enough: impl Fn(&[Vec<Datum>]) -> Result<bool>,
+    ) -> Result<Vec<Vec<Datum>>> {
         let mut stream = self.start(outer)?;
         let mut rows = vec![];
         while let Some(batch) = stream.next().await {
@@ -166,7 +179,7 @@ impl Runner {
             let readers = self.readers(&batch)?;
             for at in 0..batch.num_rows() {
                 rows.push(readers.iter().map(|r| r.get(at)).collect::<Result<_>>()?);
-                if rows.len() == most {
+                if are_enough(&rows)? {
                     return Ok(rows);
                 }
             }
@@ -174,7 +187,7 @@ impl Runner {
         Ok(rows)
     }
 
-    fn start(&self, outer: &[Datum]) -> Result<datafusion::execution::SendableRecordBatchStream> {
+    pub(super) fn start(&self, outer: &[Datum]) -> Result<datafusion::execution::SendableRecordBatchStream> {
         self.sub.env.cancel.check()?;
         let params: Vec<Datum> = self.base.iter().chain(outer).cloned().collect();
         self.sub.env.set_params(params.into());
@@ -198,8 +211,18 @@ impl Runner {
         Ok(batches)
     }
 
-    async fn quantified_rows(&self, outer: &[Datum]) -> Result<Rows> {
-        let values = self.run(outer, usize::MAX).await?;
+    /// Whether the last of the rows decides a quantified comparison.
+    fn is_decided(&self, rows: &[Vec<Datum>], left: &[Datum]) -> Result<bool> {
+        let (Kind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last()) else {
+            return Ok(false);
+        };
+        let verdict =
+            comparison.eval(&self.sub.env.eval(&self.sub.env.params()), &[left, row.as_slice()].concat())?;
+        Ok(matches!(verdict, Datum::Bool(verdict) if verdict != *all))
+    }
+
+    async fn quantified_rows(&self, outer: &[Datum], left: &[Datum]) -> Result<Rows> {
+        let values = self.run(outer, |rows| Ok(self.sub.has_effects && self.is_decided(rows, left)?)).await?;
         let Kind::Quantified { hashed: true, .. } = self.sub.kind else {
             return Ok(Rows { values, keys: FxHashSet::default(), has_null: false });
         };

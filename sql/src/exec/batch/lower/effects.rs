@@ -1,17 +1,19 @@
 //! Which expressions are pinned: evaluated by a row program where the query has them, out of DataFusion's reach.
 
-use super::expr::ranges;
-use super::from::has_subquery;
+use super::expr::{is_volatile, ranges};
+use super::from::{has_subquery, reads_system_column};
 use super::group::for_each_output;
 use super::{Lowerer, Rel};
+use crate::exec::batch::key::key_expr;
 use crate::exec::batch::unary::{UnaryNode, Work};
 use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Aggregate, Expr, ExprKind, Properties, Query, Rewrite};
-use crate::plan::conjunction;
+use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromItem, Properties, Query, Rewrite};
+use crate::plan::{choose, conjunction, conjuncts_of};
 use crate::resources::error::from_df;
+use crate::table::TableCodec;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
-use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{Expr as DfExpr, LogicalPlan, LogicalPlanBuilder, SortExpr, lit};
 
 impl Lowerer {
     pub(super) fn properties(&self, e: &Expr) -> Properties {
@@ -70,6 +72,7 @@ impl Lowerer {
         if self.statement.allows(Rewrite::Move) {
             return Ok(rel);
         }
+        rel = self.pinned_keys(rel, query)?;
         // ORDER BY repeats what the select list has.
         let sorted = query.order_by.iter().map(|key| fingerprint(key.value())).collect::<Result<Vec<_>>>()?;
         let mut known: Vec<(String, Expr)> = vec![];
@@ -93,6 +96,77 @@ impl Lowerer {
                 Ok(Some(call))
             })
         })?;
+        Ok(rel)
+    }
+
+    /// A row's grouping keys are evaluated before the arguments of its aggregates.
+    fn pinned_keys(&self, rel: Rel, query: &mut Query) -> Result<Rel> {
+        if query.group_by.iter().any(Expr::returns_set)
+            || !query.group_by.iter().any(|key| self.is_pinned(key))
+        {
+            return Ok(rel);
+        }
+        let prints = query.group_by.iter().map(fingerprint).collect::<Result<Vec<_>>>()?;
+        let rel = self.pinned_values(rel, &mut query.group_by)?;
+        let keys = query.group_by.clone();
+        for_each_output(query, &mut |output| {
+            rewrite::replace(output, &mut |e| {
+                if matches!(e.kind, ExprKind::Aggregate(_)) {
+                    return Ok(Some(e.clone()));
+                }
+                let print = fingerprint(e)?;
+                Ok(prints.iter().position(|known| *known == print).map(|at| keys[at].clone()))
+            })
+        })?;
+        Ok(rel)
+    }
+
+    /// Rows of which no column is pruned, and below which no predicate is pushed.
+    pub(super) fn fenced(&self, rel: Rel) -> Result<Rel> {
+        let reads = rel.plan.schema().columns().into_iter().map(|column| (column, Oid::UNKNOWN)).collect();
+        let rows = self.unary(rel.plan.into(), Work::Barrier, reads, vec![])?;
+        Ok(Rel { plan: rows.build().map_err(from_df)?, scope: rel.scope })
+    }
+
+    /// Sorts the rows before predicates with side effects see them, if an index has the order of a query with a LIMIT. PostgreSQL
+    /// and the row executor read that index no further than they have to: `WHERE pg_try_advisory_lock(id) ORDER BY id LIMIT 1`
+    /// takes one lock.
+    pub(super) fn in_index_order(
+        &self,
+        mut rel: Rel,
+        query: &mut Query,
+        filter: Option<&Expr>,
+    ) -> Result<Rel> {
+        let ([FromItem::Range(range)], Some(_), false) =
+            (&query.from[..], &query.limit, query.order_by.is_empty())
+        else {
+            return Ok(rel);
+        };
+        let Some(table) = query.ranges[range.0 as usize].kind.table() else { return Ok(rel) };
+        if query.with_ties
+            || query.is_grouped()
+            || !query.windows.is_empty()
+            || !matches!(query.distinct, Distinct::No)
+        {
+            return Ok(rel);
+        }
+        let is_plain =
+            |e: &Expr| !has_subquery(e) && !reads_system_column(e) && !is_volatile(e) && !e.returns_set();
+        let bounds =
+            conjunction(filter.into_iter().flat_map(conjuncts_of).filter(|e| is_plain(e)).cloned().collect());
+        let codec = TableCodec::of(&self.env.catalog, table.oid())?;
+        if !query.order_by.iter().all(|key| is_plain(&key.expr))
+            || !choose(&codec, *range, Some(&bounds), &query.order_by, true, vec![])?.ordered
+        {
+            return Ok(rel);
+        }
+        let keys = std::mem::take(&mut query.order_by).into_iter().map(|key| {
+            let by = key_expr(self.expr(&key.expr, &rel.scope)?, key.expr.ty.oid, &self.env)?;
+            Ok(SortExpr::new(by, !key.descending, key.nulls_first))
+        });
+        let keys = keys.collect::<Result<_>>()?;
+        rel.plan = self.required_sort(rel.plan.into(), keys)?.build().map_err(from_df)?;
+        rel.scope.is_ordered = true;
         Ok(rel)
     }
 

@@ -7,7 +7,7 @@ use crate::exec::access::members::read_of;
 use crate::exec::batch::scan::{Counts, Family, Member};
 use crate::exec::batch::turns::Turns;
 use crate::exec::batch::unary::Work;
-use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
+use crate::ir::{Expr, ExprKind, FromIndex, Query, Rewrite, rewrite};
 use crate::plan::{
     Access, FirstRows, Partitionwise, Pruning, Reached, TableSize, carried_to, conjuncts_of, in_member,
     table_size,
@@ -85,6 +85,10 @@ impl Lowerer {
         if query.aggregated || !query.group_by.is_empty() || query.having.is_some() {
             rel = self.pinned_aggregates(rel, query)?;
             rel = self.group(rel, query)?;
+            // DataFusion would replace an aggregate that nobody reads, and its input, by one empty row.
+            if query.group_by.is_empty() && !self.is_root() && !self.statement.allows(Rewrite::Prefetch) {
+                rel = self.fenced(rel)?;
+            }
         }
         self.in_turns(rel, turns.filter(|_| groups_too))
     }

@@ -8,12 +8,11 @@ use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::order::Sizes;
 use super::row_program::may_wait;
-use super::{Cte, Lowered, Lowerer, Rel, Scope};
+use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
-use crate::exec::batch::leaf::{Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
+use crate::exec::batch::leaf::{BATCH_ROWS, Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
 use crate::exec::batch::turns::Turns;
-use crate::exec::batch::unary::Work;
 use crate::expr::{compile, table_function};
 use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite, TABLE_OID,
@@ -67,9 +66,8 @@ impl Lowerer {
             leaders: leaders(query),
             ordinal: None,
         };
-        if let Some(filter) = query.filter.take() {
-            cx.conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
-        }
+        let filter = query.filter.take();
+        cx.conjuncts.extend(filter.iter().flat_map(conjuncts_of).cloned());
         for item in &mut query.from {
             take_inner_conditions(item, &mut cx.conjuncts);
         }
@@ -113,6 +111,9 @@ impl Lowerer {
             rel.plan = self.restore_order(rel.plan, ordinal)?;
             rel.scope.is_ordered = true;
         }
+        if pinned.iter().any(|e| !self.properties(e).allows(Rewrite::Prefetch)) {
+            rel = self.in_index_order(rel, query, filter.as_ref())?;
+        }
         self.filter(rel, &pinned)
     }
 
@@ -120,6 +121,28 @@ impl Lowerer {
     fn one_row(&self) -> Result<Rel> {
         let plan = LogicalPlanBuilder::empty(true).build().map_err(from_df)?;
         Ok(Rel { plan, scope: Scope::default() })
+    }
+
+    fn values(
+        &mut self,
+        range: FromIndex,
+        rows: &[Vec<Expr>],
+        columns: Vec<PlanColumn>,
+        query: &Query,
+    ) -> Result<Rel> {
+        if rows.iter().flatten().any(may_wait) {
+            return self.computed_values(range, rows, &columns, query);
+        }
+        let compiled =
+            rows.iter().map(|row| row.iter().map(|e| compile(e, &|_| None)).collect::<Result<Vec<_>>>());
+        let compiled = Arc::new(compiled.collect::<Result<Vec<_>>>()?);
+        let effects =
+            rows.iter().flatten().map(|e| self.properties(e)).find(|value| !value.allows(Rewrite::Prefetch));
+        let Some(effects) = effects else {
+            return self.leaf(range, Source::Values(compiled, BATCH_ROWS), columns, query);
+        };
+        let rel = self.leaf(range, Source::Values(compiled, 1), columns, query)?;
+        self.fenced(self.input_for(rel, effects)?)
     }
 
     /// VALUES with subqueries or sequences: each row a query of its own.
@@ -280,16 +303,7 @@ impl Lowerer {
                 self.sampled(rel, range, sample)
             }
             FromKind::Virtual(oid) => self.virtual_table(range, *oid, filterable, query, cx),
-            FromKind::Values(rows) => {
-                if rows.iter().flatten().any(may_wait) {
-                    return self.computed_values(range, rows, &all, query);
-                }
-                let rows = rows
-                    .iter()
-                    .map(|row| row.iter().map(|e| compile(e, &|_| None)).collect::<Result<Vec<_>>>())
-                    .collect::<Result<Vec<_>>>()?;
-                self.leaf(range, Source::Values(Arc::new(rows)), all, query)
-            }
+            FromKind::Values(rows) => self.values(range, rows, all, query),
             FromKind::Functions { calls, ordinality } => {
                 if calls.iter().any(|f| may_wait(&f.call)) {
                     let empty = self.one_row()?;
@@ -337,53 +351,11 @@ impl Lowerer {
         Ok(Rel { plan: self.scan(leaf)?, scope })
     }
 
-    fn cte(&mut self, range: FromIndex, levels_up: u16, index: u32, query: &Query) -> Result<Rel> {
-        let frame = (self.frames.len() - 1).checked_sub(usize::from(levels_up));
-        let found = frame.and_then(|f| self.frames[f].get(index as usize)).cloned().flatten();
-        let is_recursive = matches!(found, Some(Cte::Recursive(..)));
-        let (mut rel, properties) =
-            match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
-                Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
-                    let around = self.frames.split_off(frames);
-                    let lowered = match is_recursive {
-                        true => self.recursive(&body, index as usize),
-                        false => self.query(&body),
-                    };
-                    self.frames.extend(around);
-                    (self.derived(range, lowered?, query)?, self.query_properties(&body))
-                }
-                Cte::Shared(shared, columns, properties) => {
-                    let mut rel = self.leaf(range, Source::Shared(shared), self.renamed(&columns), query)?;
-                    rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
-                    if rel.scope.is_ordered {
-                        self.effort.stay_single();
-                    }
-                    (rel, properties)
-                }
-                Cte::Work(table, columns) => {
-                    return self.leaf(range, Source::WorkTable(table), self.renamed(&columns), query);
-                }
-            };
-        // A volatile WITH query runs as it is written, without the predicates of its reader.
-        if !properties.allows(Rewrite::Move) {
-            if !is_lazy(&rel.plan) {
-                rel = self.input_for(rel, properties)?;
-            }
-            rel.plan =
-                self.unary(rel.plan.into(), Work::Barrier, vec![], vec![])?.build().map_err(from_df)?;
-        }
-        Ok(rel)
-    }
-
     /// The rows of a query as an item of FROM.
-    fn derived(&self, range: FromIndex, lowered: Lowered, query: &Query) -> Result<Rel> {
+    pub(super) fn derived(&self, range: FromIndex, lowered: Lowered, query: &Query) -> Result<Rel> {
         let mut rel = self.named(range, lowered.plan, &lowered.columns, query)?;
         rel.scope.is_ordered = lowered.is_ordered;
         Ok(rel)
-    }
-
-    fn renamed(&self, columns: &[PlanColumn]) -> Vec<PlanColumn> {
-        columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect()
     }
 
     /// A plan whose columns are those of the range, in order.
@@ -401,7 +373,13 @@ impl Lowerer {
         Ok(Rel { plan, scope })
     }
 
-    fn leaf(&self, range: FromIndex, source: Source, columns: Vec<PlanColumn>, query: &Query) -> Result<Rel> {
+    pub(super) fn leaf(
+        &self,
+        range: FromIndex,
+        source: Source,
+        columns: Vec<PlanColumn>,
+        query: &Query,
+    ) -> Result<Rel> {
         let leaf = Leaf { source, columns: columns.clone(), env: self.env.clone() };
         self.named(range, self.scan(leaf)?, &columns, query)
     }
@@ -563,7 +541,7 @@ fn slot(number: i16, width: usize) -> Result<usize> {
     }
 }
 
-fn reads_system_column(e: &Expr) -> bool {
+pub(super) fn reads_system_column(e: &Expr) -> bool {
     rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Column(c) if c.column < 0))
 }
 

@@ -1,6 +1,7 @@
 //! Subqueries in expressions and lateral FROM items become Apply; their outer columns become
 //! parameters. Set-returning functions of a select list become ProjectSet.
 
+use super::cte::reads_outer_cte;
 use super::effects::is_lazy;
 use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
@@ -23,7 +24,7 @@ use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
 use std::cell::Cell;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 impl Lowerer {
     /// Adds the values of all subqueries and volatile expressions in `exprs` to the rows; columns stand in their places.
@@ -119,9 +120,10 @@ impl Lowerer {
             }
         };
         // An uncorrelated subquery runs once, even a volatile one. The body of a function runs for each call.
-        let has_effects = (!outer.is_empty() || query.of_function)
-            && !self.query_properties(&query).within(self.statement).allows(Rewrite::Move);
-        let sub = SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns };
+        let is_pinned = !self.query_properties(&query).within(self.statement).allows(Rewrite::Move);
+        let has_effects = is_pinned && (!outer.is_empty() || query.of_function);
+        let once = (is_pinned && !has_effects && is_self_contained(&query)).then(OnceLock::new);
+        let sub = SubPlan { kind, has_effects, once, logical: lowered.plan, env, columns: lowered.columns };
         Ok((Arc::new(sub), outer, compared))
     }
 
@@ -224,6 +226,21 @@ impl Lowerer {
         Ok((lowerer.query(query)?, env))
     }
 
+    /// The plan of a subquery whose rows are read as they are.
+    pub(super) fn row_subplan(&self, query: &Query, outer_join: bool) -> Result<Arc<SubPlan>> {
+        let (lowered, env) = self.nested(query, self.order_is_seen)?;
+        let kind = Kind::Lateral { outer: outer_join };
+        let has_effects = !self.query_properties(query).allows(Rewrite::Move);
+        Ok(Arc::new(SubPlan {
+            kind,
+            has_effects,
+            once: None,
+            logical: lowered.plan,
+            env,
+            columns: lowered.columns,
+        }))
+    }
+
     /// `left [LEFT] JOIN LATERAL (query)`; a condition only without LEFT.
     pub(super) fn lateral(
         &mut self,
@@ -235,14 +252,10 @@ impl Lowerer {
     ) -> Result<Rel> {
         let mut query = query.clone();
         let outer = self.outer_columns(&mut query, &left.scope)?;
-        let (lowered, env) = self.nested(&query, self.order_is_seen)?;
+        let sub = self.row_subplan(&query, outer_join)?;
         let added: Vec<PlanColumn> =
-            lowered.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
-        let kind = Kind::Lateral { outer: outer_join };
-        let properties = self.query_properties(&query);
-        let (left, has_effects) = (self.input_for(left, properties)?, !properties.allows(Rewrite::Move));
-        let sub =
-            Arc::new(SubPlan { kind, has_effects, logical: lowered.plan, env, columns: lowered.columns });
+            sub.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
+        let left = self.input_for(left, self.query_properties(&query))?;
         let reads = OuterColumns { columns: outer, left: 0, guard: None };
         let node = ApplyNode::new(left.plan, sub, reads, added.clone(), self.env.clone()).map_err(from_df)?;
         let mut scope = left.scope;
@@ -293,6 +306,15 @@ impl Lowerer {
         rel.scope = scope;
         Ok((rel, values))
     }
+}
+
+/// Whether a subquery reads no value and no WITH query of the queries around it.
+fn is_self_contained(query: &Query) -> bool {
+    let mut reads = false;
+    query.for_each_query(0, &mut |query, _| {
+        query.for_each_expr(&mut |e| reads |= rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_))));
+    });
+    !reads && !reads_outer_cte(query)
 }
 
 /// Puts the columns that hold the calls' values in the places of the calls.
