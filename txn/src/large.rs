@@ -76,6 +76,8 @@ pub(crate) struct Large {
     reached: AtomicU64,
     /// Tells those who wait for a row that some have been given back.
     given_back: Notify,
+    /// How often `given_back` has fired.
+    releases: AtomicU64,
     /// Runs of a load on their way to the area.
     claims: RwLock<Vec<(u64, Arc<Run>)>>,
 }
@@ -146,6 +148,7 @@ impl Large {
             loading: Mutex::default(),
             reached: AtomicU64::new(0),
             given_back: Notify::new(),
+            releases: AtomicU64::new(0),
             claims: RwLock::default(),
         })
     }
@@ -183,7 +186,19 @@ impl Large {
             return;
         }
         self.extent.write().roll_back(from.0, to.0);
+        self.note_release();
+    }
+
+    /// Some of its rows may be free again.
+    fn note_release(&self) {
+        self.releases.fetch_add(1, SeqCst);
         self.given_back.notify_waiters();
+    }
+
+    /// A test of whether the transaction still holds all that it holds now.
+    pub(crate) fn still_holds(self: &Arc<Self>) -> impl Fn() -> bool + Clone + Send + Sync + use<> {
+        let (large, releases) = (self.clone(), self.releases.load(SeqCst));
+        move || !large.slot.is_done() && large.releases.load(SeqCst) == releases
     }
 
     /// Entries up to here may come to the area from now on.

@@ -2,7 +2,7 @@
 //! truth.
 //!
 //! `queue` is the lock of one key as a plain state machine: holders with their modes and a
-//! first-come-first-served queue; a released lock is granted to the head, not merely signalled. `table`
+//! queue; a released lock is granted to the next waiters, not merely signalled. `table`
 //! is the sharded table of all keys with the wait-for graph, which finds a deadlock when somebody begins
 //! to wait. `wait` is a wait with its policy. `object` names what is locked beside rows: tables and
 //! advisory keys, in PostgreSQL's eight modes.

@@ -1,4 +1,5 @@
-//! What a client's session keeps over its transactions: one name in the lock table, and advisory locks.
+//! What a client's session keeps over its transactions: one name in the lock table, advisory locks, and
+//! the locks of sequences, which are taken where the transaction is out of reach.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,9 +98,9 @@ impl LockSession {
         let mut watched = table.watch(&key, mode.into(), self.id);
         watched.retain(|_| !self.db.participant.planted.has(Bug::WritersNotAwaited));
         let total = watched.len();
-        for (done, (holder, ended)) in watched.into_iter().enumerate() {
-            told(Holders { total, done, current: table.number_of(holder) });
-            await_end(table, self.id, &key, (holder, ended), timeout).await?;
+        for (done, watched) in watched.into_iter().enumerate() {
+            told(Holders { total, done, current: table.number_of(watched.holder) });
+            await_end(table, self.id, &key, watched, timeout).await?;
         }
         told(Holders { total, done: total, current: None });
         Ok(())
@@ -108,6 +109,11 @@ impl LockSession {
     /// Whether anybody else holds the object now in a way that conflicts with `mode`.
     pub fn is_held(&self, object: LockObject, mode: TableMode) -> bool {
         self.db.participant.locks.is_held(&object.key(), mode.into(), self.id)
+    }
+
+    /// Whether this session holds the object in that mode.
+    pub fn holds(&self, object: LockObject, mode: TableMode) -> bool {
+        self.db.participant.locks.held(self.id, &object.key()).contains(mode.into())
     }
 
     /// Gives one holding for the session back; `false`: there is none.
@@ -138,7 +144,9 @@ impl LockSession {
 
     /// Whether advisory locks are held for the transaction.
     pub fn has_transaction_locks(&self) -> bool {
-        self.advisory.lock().iter().any(|held| held.scope == LockScope::Transaction)
+        let is_advisory =
+            |held: &Held| matches!(LockObject::of_key(&held.key), Some(LockObject::Advisory { .. }));
+        self.advisory.lock().iter().any(|held| held.scope == LockScope::Transaction && is_advisory(held))
     }
 
     /// Whether ACCESS EXCLUSIVE locks are held or asked for anywhere: a reader has to ask for its

@@ -92,7 +92,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         self.large.claims.write().retain(|(number, _)| *number != self.number);
-        self.large.given_back.notify_waiters();
+        self.large.note_release();
     }
 }
 

@@ -1,9 +1,11 @@
 //! The lock of one key: who holds it, who waits for it.
 //!
-//! Rules: a request is granted when it conflicts with no other holder and with nobody who waits in front
-//! of it. A holder that asks for more goes in front of those who hold nothing (it would wait for itself
-//! otherwise). Whenever a holder or waiter leaves, grants run from the head until the first waiter that
-//! cannot be granted.
+//! The rules are PostgreSQL's. No request is granted while it conflicts with another holder. Beyond that:
+//!
+//! - A new request for a row passes the queue. One that has to wait goes to its end, unless it holds the row already.
+//! - A request for a table or an advisory key waits for the conflicting requests in the queue too. It goes in front of
+//!   the first one that waits for what it holds.
+//! - A waiter leaves the order of the queue where that resolves a deadlock (`skip_queue`).
 
 use std::collections::VecDeque;
 
@@ -20,6 +22,8 @@ struct Waiter {
     txn: TxnId,
     mode: Modes,
     grant: Grant,
+    /// It waits for holders only.
+    skips_queue: bool,
 }
 
 #[derive(Debug, Default)]
@@ -27,6 +31,15 @@ pub(crate) struct KeyLock {
     holders: SmallVec<[(TxnId, Modes); 1]>,
     #[expect(clippy::box_collection, reason = "nearly every lock has no waiter: one word, not four")]
     queue: Option<Box<VecDeque<Waiter>>>,
+}
+
+/// Which edges of the wait-for graph count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Edges {
+    /// Waits for holders.
+    Hard,
+    /// Also the soft ones: waits for conflicting requests further ahead in a queue.
+    All,
 }
 
 /// A lock that was granted at once: what the transaction held before.
@@ -44,7 +57,7 @@ impl KeyLock {
         }
         let mode = before.and(mode);
         let clear = self.blocked_by_holders(txn, mode).next().is_none()
-            && (!before.is_none() || !self.waiters().any(|waiter| waiter.mode.conflicts(mode)));
+            && (mode.of_row() != 0 || !self.ahead_of(before).any(|waiter| waiter.mode.conflicts(mode)));
         if !clear {
             return None;
         }
@@ -55,22 +68,33 @@ impl KeyLock {
     /// Queues a request that `try_acquire` refused.
     pub(crate) fn enqueue(&mut self, txn: TxnId, mode: Modes, grant: Grant) {
         let held = self.held(txn);
-        let waiter = Waiter { txn, mode: held.and(mode), grant };
-        let upgrades = self.waiters().take_while(|waiter| !self.held(waiter.txn).is_none()).count();
-        let queue = self.queue.get_or_insert_default();
-        match held.is_none() {
-            false => queue.insert(upgrades, waiter),
-            true => queue.push_back(waiter),
-        }
+        let skips_queue = held.of_row() != 0;
+        let at = self.ahead_of(held).count();
+        self.queue
+            .get_or_insert_default()
+            .insert(at, Waiter { txn, mode: held.and(mode), grant, skips_queue });
     }
 
-    /// The transactions that a waiting one waits for: conflicting holders, and conflicting waiters in
-    /// front of it. Empty if it does not wait here.
-    pub(crate) fn blockers(&self, txn: TxnId) -> Vec<TxnId> {
-        let Some(at) = self.waiters().position(|waiter| waiter.txn == txn) else { return vec![] };
-        let mode = self.waiters().nth(at).expect("just found").mode;
-        let front = self.waiters().take(at).filter(|waiter| waiter.mode.conflicts(mode));
-        self.blocked_by_holders(txn, mode).chain(front.map(|waiter| waiter.txn)).collect()
+    /// The waiters that stay in front of a new request of a transaction that holds `held`.
+    fn ahead_of(&self, held: Modes) -> impl Iterator<Item = &Waiter> {
+        self.waiters().take_while(move |waiter| !waiter.mode.conflicts(held))
+    }
+
+    /// Lets a waiter pass those in front of it.
+    pub(crate) fn skip_queue(&mut self, txn: TxnId) {
+        let waiters = self.queue.iter_mut().flat_map(|queue| queue.iter_mut());
+        waiters.filter(|waiter| waiter.txn == txn).for_each(|waiter| waiter.skips_queue = true);
+        self.grant();
+    }
+
+    /// The transactions that a waiting one waits for. Empty if it does not wait here.
+    pub(crate) fn blockers(&self, txn: TxnId, edges: Edges) -> Vec<TxnId> {
+        let Some((at, own)) = self.waiters().enumerate().find(|(_, waiter)| waiter.txn == txn) else {
+            return vec![];
+        };
+        let ahead = if own.skips_queue || edges == Edges::Hard { 0 } else { at };
+        let front = self.waiters().take(ahead).filter(|waiter| waiter.mode.conflicts(own.mode));
+        self.blocked_by_holders(txn, own.mode).chain(front.map(|waiter| waiter.txn)).collect()
     }
 
     /// Takes the transaction's hold back to `to`, and grants what that allows.
@@ -117,21 +141,20 @@ impl KeyLock {
     }
 
     fn grant(&mut self) {
-        while let Some(queue) = &mut self.queue {
-            let Some(head) = queue.front() else {
-                self.queue = None;
-                return;
-            };
-            let (txn, mode) = (head.txn, head.mode);
-            if self.blocked_by_holders(txn, mode).next().is_some() {
-                return;
+        let Some(mut queue) = self.queue.take() else { return };
+        let (mut at, mut ahead) = (0, Modes::NONE);
+        while let Some(&Waiter { txn, mode, skips_queue, .. }) = queue.get(at) {
+            if (!skips_queue && ahead.conflicts(mode)) || self.blocked_by_holders(txn, mode).next().is_some()
+            {
+                (at, ahead) = (at + 1, ahead.and(mode));
+                continue;
             }
-            let head = self.queue.as_mut().and_then(|queue| queue.pop_front()).expect("just seen");
             // A waiter that has gone is cancelled by its own guard; it must not hold the lock.
-            if head.grant.send(()).is_ok() {
+            if queue.remove(at).is_some_and(|waiter| waiter.grant.send(()).is_ok()) {
                 self.hold(txn, mode);
             }
         }
+        self.queue = (!queue.is_empty()).then_some(queue);
     }
 
     fn hold(&mut self, txn: TxnId, mode: Modes) {
@@ -214,7 +237,7 @@ mod tests {
         let mut stranger = wait(&mut lock, 3, Update);
         assert_eq!(lock.try_acquire(TxnId(1), NoKeyUpdate.into()), Some(Granted { before: KeyShare.into() }));
         let mut upgrade = wait(&mut lock, 2, Update);
-        assert_eq!(lock.blockers(TxnId(3)), [TxnId(1), TxnId(2), TxnId(2)]);
+        assert_eq!(lock.blockers(TxnId(3), Edges::All), [TxnId(1), TxnId(2), TxnId(2)]);
         lock.release(TxnId(1), Modes::NONE);
         assert!(upgrade.try_recv().is_ok() && stranger.try_recv().is_err());
         lock.release(TxnId(2), Modes::NONE);
@@ -224,9 +247,11 @@ mod tests {
     #[test]
     fn who_leaves_the_queue_lets_those_behind_through() {
         let mut lock = KeyLock::default();
-        lock.try_acquire(TxnId(1), Share.into()).unwrap();
+        lock.try_acquire(TxnId(1), Update.into()).unwrap();
         let gone = wait(&mut lock, 2, Update);
         let mut behind = wait(&mut lock, 3, Share);
+        lock.release(TxnId(1), Share.into());
+        assert!(behind.try_recv().is_err());
         drop(gone);
         assert!(lock.cancel(TxnId(2)));
         assert!(behind.try_recv().is_ok());

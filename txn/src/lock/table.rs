@@ -8,11 +8,13 @@
 //! cycle it finds is real: its members wait on each other in a ring that ends at the searcher, which
 //! holds what it holds, so no member of the ring can go on. A cycle it misses closes later, by the
 //! enqueuing of a member that searches itself. The victim is the transaction whose wait closes the ring.
+//! A ring that exists only because of the order of a queue has no victim: one member skips that queue.
 //!
 //! Watches: who must know that the holders of a moment have ended, and lets new ones pass, watches them
 //! (`watch`). The count rises before the holders are looked at, and a release asks for it after it has changed
 //! the shard: one of the two sees the other.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use parking_lot::{Mutex, RwLock};
@@ -20,7 +22,7 @@ use rustc_hash::FxHashMap;
 use tokio::sync::oneshot;
 
 use super::object::LockObject;
-use super::queue::{Granted, KeyLock};
+use super::queue::{Edges, Granted, KeyLock};
 use super::{Modes, TableMode, TxnId};
 use crate::error::DeadlockEdge;
 use crate::key::{self, Key, Padded};
@@ -30,12 +32,15 @@ const SHARDS: usize = 256;
 
 type Shard = Mutex<FxHashMap<Key, KeyLock>>;
 
+/// Whether a wait still has its cause. The waiter removes its edge only when it runs again; by then the holder's session
+/// may be in its next transaction, under the same id. Called under the graph's lock.
+pub(crate) type IsPending = Box<dyn Fn() -> bool + Send + Sync>;
+
 /// What a transaction waits for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum WaitOn {
+enum WaitOn {
     Key(Key),
-    /// The end of a large transaction.
-    Txn(TxnId),
+    /// The end of a large transaction, or of a hold that is watched.
+    Txn(TxnId, IsPending),
 }
 
 /// A lock of an object, or the wait for a row, as reports show it.
@@ -76,10 +81,17 @@ struct Watch {
     /// The hold has ended when what is left of it does not conflict with these.
     modes: Modes,
     ended: oneshot::Sender<()>,
+    /// `Watched::is_pending` holds as long as this exists.
+    _pending: Arc<()>,
 }
 
-/// A holder that is being watched, and what fires when its hold has ended.
-pub(crate) type Watched = (TxnId, oneshot::Receiver<()>);
+/// A holder that is being watched.
+pub(crate) struct Watched {
+    pub(crate) holder: TxnId,
+    /// Fires when its hold has ended.
+    pub(crate) ended: oneshot::Receiver<()>,
+    pub(crate) is_pending: IsPending,
+}
 
 /// The answer to a request that may wait.
 pub(crate) enum Acquired {
@@ -143,7 +155,7 @@ impl LockTable {
             granted
         };
         graph.insert(txn, WaitOn::Key(key.clone()));
-        if let Some(cycle) = self.find_cycle(&graph, txn) {
+        if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
             self.change(key, |lock| lock.cancel(txn));
             return Err(Error::Deadlock { cycle });
@@ -152,10 +164,10 @@ impl LockTable {
     }
 
     /// Notes that `txn` waits for the end of `on`; fails if that closes a cycle.
-    pub(crate) fn begin_wait(&self, txn: TxnId, on: TxnId) -> Result<()> {
+    pub(crate) fn begin_wait(&self, txn: TxnId, on: TxnId, is_pending: IsPending) -> Result<()> {
         let mut graph = self.graph.lock();
-        graph.insert(txn, WaitOn::Txn(on));
-        if let Some(cycle) = self.find_cycle(&graph, txn) {
+        graph.insert(txn, WaitOn::Txn(on, is_pending));
+        if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
             return Err(Error::Deadlock { cycle });
         }
@@ -205,8 +217,10 @@ impl LockTable {
         });
         let watch = |holder: TxnId| {
             let (ended, end) = oneshot::channel();
-            watches.push(Watch { key: key.clone(), holder, modes, ended });
-            (holder, end)
+            let pending = Arc::new(());
+            let weak = Arc::downgrade(&pending);
+            watches.push(Watch { key: key.clone(), holder, modes, ended, _pending: pending });
+            Watched { holder, ended: end, is_pending: Box::new(move || weak.strong_count() > 0) }
         };
         let watched: Vec<Watched> = holders.into_iter().map(watch).collect();
         self.watching.fetch_add(watched.len(), SeqCst);
@@ -278,14 +292,36 @@ impl LockTable {
         &self.shards[key::shard_of(key::hash(key), SHARDS)].0
     }
 
-    /// The ring that `start` stands in, its edge first. Depth first over the waits in `graph`.
-    fn find_cycle(&self, graph: &FxHashMap<TxnId, WaitOn>, start: TxnId) -> Option<Vec<DeadlockEdge>> {
+    /// The ring of waits for holders that `start` stands in, its edge first. Other rings are broken up.
+    fn find_deadlock(&self, graph: &FxHashMap<TxnId, WaitOn>, start: TxnId) -> Option<Vec<DeadlockEdge>> {
+        // Each round takes the soft edges of one waiter away.
+        loop {
+            let members = self.find_cycle(graph, start, Edges::All)?;
+            if let Some(members) = self.find_cycle(graph, start, Edges::Hard) {
+                return Some(self.ring(graph, &members));
+            }
+            let mut edges = (0..members.len()).map(|at| (members[at], members[(at + 1) % members.len()]));
+            let soft =
+                edges.rfind(|(waiter, next)| !self.blockers(graph, *waiter, Edges::Hard).contains(next));
+            if let Some((waiter, _)) = soft
+                && let Some(WaitOn::Key(key)) = graph.get(&waiter)
+            {
+                self.change(key, |lock| lock.skip_queue(waiter));
+            }
+        }
+    }
+
+    /// The members of a ring, from `start` on. Depth first over the waits in `graph`.
+    fn find_cycle(&self, graph: &FxHashMap<TxnId, WaitOn>, start: TxnId, edges: Edges) -> Option<Vec<TxnId>> {
         let mut reached_from: FxHashMap<TxnId, TxnId> = FxHashMap::default();
         let mut stack = vec![start];
         while let Some(txn) = stack.pop() {
-            for blocker in self.blockers(graph, txn) {
+            for blocker in self.blockers(graph, txn, edges) {
                 if blocker == start {
-                    return Some(self.ring(graph, &reached_from, start, txn));
+                    let back = std::iter::successors(Some(txn), |txn| reached_from.get(txn).copied());
+                    let mut members: Vec<TxnId> = back.collect();
+                    members.reverse();
+                    return Some(members);
                 }
                 if graph.contains_key(&blocker) && !reached_from.contains_key(&blocker) {
                     reached_from.insert(blocker, txn);
@@ -296,28 +332,17 @@ impl LockTable {
         None
     }
 
-    fn blockers(&self, graph: &FxHashMap<TxnId, WaitOn>, txn: TxnId) -> Vec<TxnId> {
+    fn blockers(&self, graph: &FxHashMap<TxnId, WaitOn>, txn: TxnId, edges: Edges) -> Vec<TxnId> {
         match graph.get(&txn) {
-            None => vec![],
-            Some(WaitOn::Txn(on)) => vec![*on],
+            Some(WaitOn::Txn(on, is_pending)) if is_pending() => vec![*on],
+            None | Some(WaitOn::Txn(..)) => vec![],
             Some(WaitOn::Key(key)) => {
-                self.shard(key).lock().get(key).map_or(vec![], |lock| lock.blockers(txn))
+                self.shard(key).lock().get(key).map_or(vec![], |lock| lock.blockers(txn, edges))
             }
         }
     }
 
-    fn ring(
-        &self,
-        graph: &FxHashMap<TxnId, WaitOn>,
-        reached_from: &FxHashMap<TxnId, TxnId>,
-        start: TxnId,
-        last: TxnId,
-    ) -> Vec<DeadlockEdge> {
-        let mut members = vec![last];
-        while *members.last().expect("never empty") != start {
-            members.push(reached_from[members.last().expect("never empty")]);
-        }
-        members.reverse();
+    fn ring(&self, graph: &FxHashMap<TxnId, WaitOn>, members: &[TxnId]) -> Vec<DeadlockEdge> {
         let sessions = self.sessions.read();
         let number = |txn: &TxnId| sessions.get(txn).copied().unwrap_or(txn.0);
         let edge = |at: usize| {
@@ -349,7 +374,7 @@ impl LockTable {
         let graph = self.graph.lock();
         let sessions = self.sessions.read();
         let waiters = graph.keys().filter(|txn| sessions.get(txn) == Some(&number));
-        let owners = waiters.flat_map(|txn| self.blockers(&graph, *txn));
+        let owners = waiters.flat_map(|txn| self.blockers(&graph, *txn, Edges::All));
         let mut numbers: Vec<u64> = owners.map(|owner| sessions.get(&owner).copied().unwrap_or(0)).collect();
         numbers.sort_unstable();
         numbers.dedup();
@@ -380,7 +405,7 @@ impl LockTable {
         }
         for (txn, on) in graph.iter() {
             if !matches!(on, WaitOn::Key(key) if LockObject::of_key(key).is_some())
-                && let Some(holder) = self.blockers(&graph, *txn).first()
+                && let Some(holder) = self.blockers(&graph, *txn, Edges::All).first()
             {
                 entries.push(entry(*txn, LockedThing::Owner(holder.0), false));
             }
@@ -430,7 +455,7 @@ mod tests {
     fn a_wait_for_a_large_transaction_is_an_edge_too() {
         let table = LockTable::new();
         hold(&table, 1, "a");
-        table.begin_wait(TxnId(1), TxnId(2)).unwrap();
+        table.begin_wait(TxnId(1), TxnId(2), Box::new(|| true)).unwrap();
         assert!(matches!(wait(&table, 2, "a"), Err(Error::Deadlock { .. })));
         table.end_wait(TxnId(1));
         assert!(matches!(wait(&table, 2, "a"), Ok(Acquired::Later(_))));
@@ -445,14 +470,30 @@ mod tests {
         take(2, TableMode::AccessShare);
         take(3, TableMode::ShareUpdateExclusive);
         let mut watched = table.watch(&k, modes(TableMode::Share), TxnId(3));
-        assert_eq!(watched.iter().map(|(holder, _)| *holder).collect::<Vec<_>>(), [TxnId(1)]);
+        assert_eq!(watched.iter().map(|watched| watched.holder).collect::<Vec<_>>(), [TxnId(1)]);
         take(4, TableMode::RowExclusive);
         table.release(TxnId(4), &k, Modes::NONE);
-        assert!(watched[0].1.try_recv().is_err(), "who came later does not count");
+        assert!(watched[0].ended.try_recv().is_err(), "who came later does not count");
         table.hand_over(&k, TxnId(1), TxnId(5));
         table.release(TxnId(5), &k, modes(TableMode::AccessShare));
-        assert!(watched[0].1.try_recv().is_ok(), "readers are in nobody's way");
+        assert!(watched[0].ended.try_recv().is_ok(), "readers are in nobody's way");
         assert_eq!(table.watching.load(SeqCst), 0);
+    }
+
+    #[test]
+    fn a_wait_ends_with_the_hold_though_the_waiter_has_not_run_yet() {
+        let table = LockTable::new();
+        for (txn, k) in [(1, "a"), (2, "b")] {
+            table.enter_session(TxnId(txn), txn * 10);
+            hold(&table, txn, k);
+        }
+        let watched = table.watch(&key("a"), Update.into(), TxnId(2)).pop().unwrap();
+        table.begin_wait(TxnId(2), watched.holder, watched.is_pending).unwrap();
+        assert_eq!(table.blockers_of(20), [10]);
+        table.release(TxnId(1), &key("a"), Modes::NONE);
+        hold(&table, 1, "a");
+        assert!(table.blockers_of(20).is_empty());
+        assert!(matches!(wait(&table, 1, "b"), Ok(Acquired::Later(_))), "no deadlock");
     }
 
     #[test]

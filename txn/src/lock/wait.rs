@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::table::{Acquired, LockTable, Watched};
+use super::table::{Acquired, IsPending, LockTable, Watched};
 use super::{Modes, TxnId, WaitPolicy};
 use crate::metrics::Metrics;
 use crate::{Error, Key, Result};
@@ -85,8 +85,13 @@ pub(crate) struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     /// Fails if it closes a cycle.
-    pub(crate) fn begin(table: &'a LockTable, owner: TxnId, on: TxnId) -> Result<Waiting<'a>> {
-        table.begin_wait(owner, on)?;
+    pub(crate) fn begin(
+        table: &'a LockTable,
+        owner: TxnId,
+        on: TxnId,
+        is_pending: IsPending,
+    ) -> Result<Waiting<'a>> {
+        table.begin_wait(owner, on, is_pending)?;
         Ok(Waiting { table, owner })
     }
 }
@@ -102,10 +107,10 @@ pub(crate) async fn await_end(
     table: &LockTable,
     owner: TxnId,
     key: &Key,
-    (holder, ended): Watched,
+    Watched { holder, ended, is_pending }: Watched,
     timeout: Option<Duration>,
 ) -> Result<()> {
-    let _waiting = Waiting::begin(table, owner, holder)?;
+    let _waiting = Waiting::begin(table, owner, holder, is_pending)?;
     // It answers an error when all locks are lost: then nobody holds any.
     let _ = within(timeout, key, ended).await?;
     Ok(())

@@ -167,13 +167,16 @@ impl Transaction {
     /// Waits for as long as a large transaction holds a key in a way that conflicts with `modes`.
     pub(crate) async fn await_large(
         &self,
-        large: &Large,
+        large: &Arc<Large>,
         key: &Key,
         modes: Modes,
         timeout: Option<Duration>,
     ) -> Result<()> {
-        let _waiting = Waiting::begin(&self.db.participant.locks, self.id, large.owner)?;
-        let in_the_way = || -> Result<bool> { Ok(large.held(&self.db, key)?.conflicts(modes)) };
+        let still_holds = large.still_holds();
+        let _waiting =
+            Waiting::begin(&self.db.participant.locks, self.id, large.owner, Box::new(still_holds.clone()))?;
+        let in_the_way =
+            || -> Result<bool> { Ok(still_holds() && large.held(&self.db, key)?.conflicts(modes)) };
         within(timeout, key, large.let_go(in_the_way)).await?
     }
 
