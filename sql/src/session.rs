@@ -12,7 +12,8 @@
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
-//! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about.
+//! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about;
+//!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
 //! - `utility`: statements that the session answers itself, with `databases` and `past` (older snapshots).
 
@@ -34,6 +35,7 @@ mod plan_cache;
 pub mod portals;
 mod role;
 pub mod run;
+mod serializable;
 mod shipping;
 mod simple;
 pub mod statements;

@@ -354,6 +354,11 @@ impl Transaction {
         self.commit_here().await
     }
 
+    /// As `commit`. `then` runs after a successful commit, before the locks are released.
+    pub async fn commit_then(mut self, then: impl FnOnce(Commit)) -> Result<()> {
+        self.commit_here().await.map(then)
+    }
+
     pub(crate) async fn commit_here(&mut self) -> Result<Commit> {
         let had_writes = self.has_writes();
         let begin = had_writes.then(Instant::now);

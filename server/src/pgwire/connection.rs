@@ -412,7 +412,7 @@ impl Connection {
             (Left::Message, b'F') => self.function_call(frame).await,
             (Left::Message, kind) => {
                 let result = match kind {
-                    b'P' => self.parse(frame),
+                    b'P' => self.parse(frame).await?,
                     b'B' => self.bind(frame),
                     b'D' => self.describe(frame),
                     _ => self.execute(frame).await?,

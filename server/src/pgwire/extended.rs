@@ -4,7 +4,7 @@ use super::connection::{Connection, Failed, Sql, bare};
 use super::decode::{self, Bind, Target};
 use super::encode;
 use super::input::Frame;
-use super::run::run_now;
+use super::run::{lock_tables, run_now};
 use sql::info::SessionInfo;
 use sql::session::portals::Format;
 use sql::session::{Portal, Prepared, Session, run};
@@ -27,12 +27,20 @@ impl Connection {
         Some(parsed.map_err(bare).map(|()| encode::parse_complete(&mut self.out)))
     }
 
-    pub(super) fn parse(&mut self, frame: &Frame) -> Result<(), Failed> {
-        let message = decode::parse(self.input.body(frame)).map_err(bare)?;
-        let parsed = self.session.parse(message.name, message.text, message.types);
-        parsed.map_err(|error| (error, Some(Arc::from(message.text))))?;
-        encode::parse_complete(&mut self.out);
-        Ok(())
+    pub(super) async fn parse(&mut self, frame: &Frame) -> io::Result<Result<(), Failed>> {
+        let message = match decode::parse(self.input.body(frame)) {
+            Ok(message) => message,
+            Err(error) => return Ok(Err(bare(error))),
+        };
+        let (name, text) = (message.name.to_owned(), Arc::from(message.text));
+        let parsed = match self.session.parse(&name, message.text, message.types) {
+            Ok(prepared) => lock_tables(self, prepared).await?,
+            failed => failed,
+        };
+        Ok(parsed.map_err(|error| (error, Some(text))).map(|prepared| {
+            self.session.keep_statement(&name, prepared);
+            encode::parse_complete(&mut self.out);
+        }))
     }
 
     /// Bind of a statement whose plan still holds.

@@ -7,7 +7,7 @@ use super::moving::send;
 use super::row::{Answer, Rows};
 use sql::SqlError;
 use sql::cancel::CancelReason;
-use sql::session::{Portal, Session, Step};
+use sql::session::{Portal, Prepared, Session, Step};
 use sql::shared::SessionHandle;
 use std::io;
 use std::pin::{Pin, pin};
@@ -85,6 +85,22 @@ pub(super) async fn answer(connection: &mut Connection, portal: &mut Portal) -> 
     within(limit, pin!(session.run(portal, None, &mut sink))).await
 }
 
+/// Locks the tables of a statement that was just analysed, before the client is told its columns.
+pub(super) async fn lock_tables(
+    connection: &mut Connection,
+    prepared: Arc<Prepared>,
+) -> io::Result<Sql<Arc<Prepared>>> {
+    let Connection { session, socket, deadline, place, .. } = connection;
+    if session.try_lock_analysed(&prepared) {
+        return Ok(Ok(prepared));
+    }
+    let watch = |every| Watch::begin(socket, every, session.handle().clone());
+    let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
+    let _lock_waits = session.watch_lock_waits(&prepared);
+    let limit = deadline.map(|deadline| Limit { deadline, session: session.handle().clone(), place: *place });
+    Ok(within(limit, Box::pin(session.lock_analysed(prepared)).as_mut()).await)
+}
+
 /// Runs a portal, emptying the output whenever it is full, until it is done or suspended.
 pub(super) async fn drive(
     connection: &mut Connection,
@@ -100,7 +116,7 @@ pub(super) async fn drive(
     let columns = columns.as_deref().unwrap_or(&[]);
     let watch = |every| Watch::begin(socket, every, session.handle().clone());
     let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
-    let _lock_waits = session.watch_lock_waits(portal);
+    let _lock_waits = session.watch_lock_waits(&portal.prepared);
     let mut left = max_rows;
     loop {
         let mut rows = Rows { out, columns, formats: &formats, info: &info, count: 0 };

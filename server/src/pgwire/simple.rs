@@ -5,7 +5,7 @@ use super::connection::{Connection, Left, Sql, bare};
 use super::decode;
 use super::encode;
 use super::input::Frame;
-use super::run::run_now;
+use super::run::{lock_tables, run_now};
 use sql::SqlError;
 use sql::session::Portal;
 use std::io;
@@ -76,7 +76,11 @@ impl Connection {
             self.session.begin_command();
             // Each has the time that is set when it begins; the first one's began with the message.
             self.begin_time();
-            let run = match self.session.open(statement) {
+            let prepared = match self.session.analyse_simple(statement) {
+                Ok(prepared) => lock_tables(self, prepared).await?,
+                failed => failed,
+            };
+            let run = match prepared.and_then(|prepared| self.session.open_analysed(prepared)) {
                 Ok(portal) => self.run_portal(portal, at + 1 == count).await?,
                 Err(error) => Err(error),
             };

@@ -193,11 +193,14 @@ impl CatalogStore {
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
             store.require(&changes, &next)?;
-            if let Some(ts) = txn.commit().await?.ts {
-                store.history.note(&store.databases.load(), &changes, ts, safe_point);
-                store.publish(next, ts);
-            }
-            Ok(())
+            // A statement that gets one of the transaction's locks finds the new definitions.
+            txn.commit_then(|commit| {
+                if let Some(ts) = commit.ts {
+                    store.history.note(&store.databases.load(), &changes, ts, safe_point);
+                    store.publish(next, ts);
+                }
+            })
+            .await
         })
     }
 

@@ -1,5 +1,7 @@
 //! ALTER of relations: TABLE, VIEW, MATERIALIZED VIEW, INDEX, SEQUENCE. `column` has what happens to a
-//! column, `rename` new names.
+//! column, `rename` new names, `lock_mode` the lock of each action.
+
+pub(super) mod lock_mode;
 
 use super::dependency::{self, Object};
 use super::hint::{reset_options, set_options};
@@ -12,7 +14,7 @@ use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::parse::access::RoleName;
-use crate::parse::definition::{AlterAction, Detaching, ObjectKind};
+use crate::parse::definition::{AlterAction, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use txn::TableMode;
@@ -50,21 +52,17 @@ pub(super) async fn relation(
     }
     let is_retyping = |action: &AlterAction| pass(action) == RETYPING;
     let groups: Vec<&[&AlterAction]> = ordered.chunk_by(|a, b| is_retyping(a) && is_retyping(b)).collect();
+    // The strongest lock comes first: an upgrade could deadlock.
+    let mode = actions.iter().map(lock_mode::of).max().unwrap_or(TableMode::AccessExclusive);
+    if let Descriptor::View(view) = &*found {
+        change::exclude_users(cx, &view.as_table()).await?;
+    }
     for together in groups {
         let (oid, action) = (found.oid(), together[0]);
         if let Some(table) = cx.txn.catalog().snapshot().table(oid).cloned() {
             typed::refuse_change(&table, action)?;
             change::refuse_waiting(cx, &table, "ALTER TABLE")?;
-            match action {
-                AlterAction::ValidateConstraint(_)
-                | AlterAction::SetType { .. }
-                | AlterAction::SetAccessMethod(_)
-                | AlterAction::Attach { .. }
-                | AlterAction::Detach { how: Detaching::Concurrently | Detaching::Finalize, .. } => {
-                    change::exclude_definitions(cx, &table).await?;
-                }
-                _ => change::exclude_users(cx, &table).await?,
-            }
+            change::lock_table(cx, &table, mode).await?;
             if is_retyping(action) {
                 retype::alter(cx, &table, together, only).await?;
                 continue;
@@ -201,8 +199,12 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
         AlterAction::SetOptions(options) => {
             table::check_options(options)?;
             set_options(&mut table.options, options);
+            return change::annotate(cx, Descriptor::Table(table)).await;
         }
-        AlterAction::ResetOptions(names) => reset_options(&mut table.options, names),
+        AlterAction::ResetOptions(names) => {
+            reset_options(&mut table.options, names);
+            return change::annotate(cx, Descriptor::Table(table)).await;
+        }
         AlterAction::OfType(of) => return typed::alter(cx, table, of.as_ref()).await,
         AlterAction::Inherit(parent) => return inherit::add(cx, table, parent).await,
         AlterAction::NoInherit(parent) => return inherit::remove(cx, table, parent).await,
@@ -378,6 +380,5 @@ async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<
         let message = format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name);
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
     }
-    change::exclude_gently(cx, &table, TableMode::Share).await?;
-    change::replace(cx, Descriptor::Table(table)).await
+    change::annotate(cx, Descriptor::Table(table)).await
 }

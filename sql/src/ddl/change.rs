@@ -3,8 +3,8 @@
 use super::renamed_type::Renamed;
 use super::{family, index, names};
 use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
-use crate::catalog::{Descriptor, TableDescriptor};
-use crate::exec::access::ExecContext;
+use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
+use crate::exec::access::{ExecContext, sequence};
 use crate::privilege::default;
 use crate::privilege::extension_acl;
 use crate::privilege::member::has_rights_of;
@@ -98,12 +98,30 @@ async fn write_renamed(cx: &mut ExecContext<'_>, descriptor: Descriptor, renamed
 
 /// Writes one changed object. Whoever uses it through the old descriptor finishes first.
 pub(super) async fn write(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
-    if let Descriptor::Table(table) = &descriptor {
-        exclude_writers(cx, table).await?;
-        refuse_succeeded(cx, table)?;
-    }
-    if let Descriptor::View(view) = &descriptor {
-        exclude_writers(cx, &view.as_table()).await?;
+    write_under(cx, descriptor, TableMode::Share).await
+}
+
+/// Writes a change that running readers and writers need not know of: a comment, a storage parameter, that a constraint
+/// is valid. They go on with the old descriptor.
+pub(super) async fn annotate(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
+    write_under(cx, descriptor, TableMode::ShareUpdateExclusive).await
+}
+
+/// `mode` is for tables and views.
+async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: TableMode) -> Result<()> {
+    match &descriptor {
+        Descriptor::Table(table) => {
+            lock_table(cx, table, mode).await?;
+            refuse_succeeded(cx, table)?;
+        }
+        Descriptor::View(view) => lock_table(cx, &view.as_table(), mode).await?,
+        Descriptor::Sequence(new) => {
+            let old = cx.txn.catalog().snapshot().sequence(new.oid);
+            if old.is_some_and(|old| old.state() != new.state()) {
+                lock_sequence(cx, new).await?;
+            }
+        }
+        _ => {}
     }
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock_object(cx, &key).await?;
@@ -138,8 +156,10 @@ async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) ->
 
 /// Removes an object.
 pub(super) async fn remove(cx: &mut ExecContext<'_>, descriptor: &Descriptor) -> Result<()> {
-    if let Descriptor::View(view) = descriptor {
-        exclude_users(cx, &view.as_table()).await?;
+    match descriptor {
+        Descriptor::View(view) => exclude_users(cx, &view.as_table()).await?,
+        Descriptor::Sequence(sequence) => lock_sequence(cx, sequence).await?,
+        _ => {}
     }
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock_object(cx, &key).await?;
@@ -259,7 +279,21 @@ pub(super) fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) ->
     Ok(cx.txn.write(cx.node, "CREATE INDEX")?.try_lock_table(object, TableMode::Share))
 }
 
-async fn lock_table(cx: &mut ExecContext<'_>, table: &TableDescriptor, mode: TableMode) -> Result<()> {
+/// Waits for the transactions that have called `nextval` or `setval`, and keeps new calls waiting.
+pub(super) async fn lock_sequence(cx: &mut ExecContext<'_>, of: &SequenceDescriptor) -> Result<()> {
+    cx.info
+        .locks
+        .lock_sequence(sequence::lock_object(of), sequence::ALTER_MODE, cx.info.lock_timeout)
+        .await?;
+    lock_object(cx, &Key::from(descriptor_key(of.database, of.oid))).await
+}
+
+/// Locks a table and its descriptor until the transaction ends.
+pub(super) async fn lock_table(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+    mode: TableMode,
+) -> Result<()> {
     cx.txn.catalog().snapshot().refuse_unmigrated(table)?;
     let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };

@@ -18,7 +18,6 @@ use crate::table::check_violated;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint as AstCheck, TableConstraint};
-use txn::TableMode;
 
 /// How a check comes to a table.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -217,8 +216,7 @@ pub(super) async fn validate(
         validated.push(table);
     }
     for table in validated {
-        change::exclude_gently(cx, &table, TableMode::Share).await?;
-        change::replace(cx, Descriptor::Table(table)).await?;
+        change::annotate(cx, Descriptor::Table(table)).await?;
     }
     Ok(())
 }

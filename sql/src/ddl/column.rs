@@ -11,6 +11,7 @@ pub(super) use add::add;
 pub(super) use definition::{Definition, handed_down, push, refuse_system_name, settle_generated};
 pub(super) use identity::sequence_of;
 
+use super::alter::lock_mode;
 use super::dependency::Object;
 use super::family::{self, Gift, not_only, refused};
 use super::{change, drop as dropping, hint, index, names, partition, retype, rewrite, stored};
@@ -108,9 +109,12 @@ pub(super) async fn alter(
             }
         );
     for member in family::members(cx, table.oid, only) {
-        let mut member = family::take(cx, member).await?;
+        let mut member = family::lock(cx, member, lock_mode::of(action)).await?;
         change_one(cx, &mut member, name, action).await?;
-        change::replace(cx, Descriptor::Table(member)).await?;
+        match action {
+            AlterAction::Hint { .. } => change::annotate(cx, Descriptor::Table(member)).await?,
+            _ => change::replace(cx, Descriptor::Table(member)).await?,
+        }
     }
     Ok(())
 }

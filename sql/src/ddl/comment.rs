@@ -79,7 +79,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         _ => dependency::kind_word(&descriptor),
     };
     change::require_owner(cx, word, &types::shown(&descriptor, cx), owner)?;
-    change::replace(cx, descriptor).await
+    change::annotate(cx, descriptor).await
 }
 
 fn relation(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {

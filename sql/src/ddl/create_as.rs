@@ -7,7 +7,9 @@ use super::{change, temporary, truncate, view};
 use crate::bind::bind_stored_again;
 use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, RowSink};
-use crate::ir::{InsertSource, Modify, ModifyKind, Query};
+use crate::ir::{
+    FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
+};
 use crate::parse::definition::CreateTableAs;
 use crate::plan::{Around, Effort, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
 use crate::privilege::need;
@@ -15,6 +17,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
+use txn::TableMode;
 
 pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> Result<String> {
     let without_rows = if create.materialized { "CREATE MATERIALIZED VIEW" } else { "CREATE TABLE AS" };
@@ -79,15 +82,21 @@ pub(super) async fn refresh(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
     change::require_owner(cx, "materialized view", &table.name, table.owner)?;
+    let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
     if concurrently {
         refuse_concurrently(cx, &table, materialized.populated, with_data)?;
+        // Readers go on, so the rows are replaced as a writer would replace them.
+        change::lock_table(cx, &table, TableMode::Exclusive).await?;
+        cx.txn.start_statement();
+        delete_all(cx, &table).await?;
+        cx.txn.start_statement();
+    } else {
+        truncate::empty(cx, oid).await?;
+        table = super::index::current(cx, oid)?;
+        materialized.populated = with_data;
+        table.materialized = Some(materialized);
+        change::replace(cx, Descriptor::Table(table)).await?;
     }
-    truncate::empty(cx, table.oid).await?;
-    let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
-    table = super::index::current(cx, oid)?;
-    materialized.populated = with_data;
-    table.materialized = Some(materialized);
-    change::replace(cx, Descriptor::Table(table)).await?;
     if with_data {
         let work = async |cx: &mut ExecContext<'_>| {
             let query = with_binder(cx, |bind_cx| bind_stored_again(bind_cx, &stored))?;
@@ -139,15 +148,28 @@ async fn fill(cx: &mut ExecContext<'_>, table: Oid, query: Query) -> Result<u64>
         on_conflict: None,
         overriding: None,
     };
-    let modify = Modify {
-        table: target.clone(),
-        kind,
-        query: Query::default(),
-        returning: vec![],
-        row_checks: vec![],
-        uses: vec![],
-        current_of: None,
-    };
+    modify(cx, target, kind, Query::default()).await
+}
+
+async fn delete_all(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<u64> {
+    let target = Arc::new(Descriptor::Table(table.clone()));
+    let columns =
+        table.live_columns().map(|c| FromColumn { name: c.name.clone(), ty: c.ty, number: c.number });
+    let kind = FromKind::Table(target.clone());
+    let ranges = vec![FromEntry { kind, alias: table.name.clone(), columns: columns.collect() }];
+    let query = Query { ranges, from: vec![FromItem::Range(FromIndex(0))], ..Query::default() };
+    modify(cx, target, ModifyKind::Delete, query).await
+}
+
+async fn modify(
+    cx: &mut ExecContext<'_>,
+    table: Arc<Descriptor>,
+    kind: ModifyKind,
+    query: Query,
+) -> Result<u64> {
+    let catalog = cx.txn.catalog().shared().clone();
+    let modify =
+        Modify { table, kind, query, returning: vec![], row_checks: vec![], uses: vec![], current_of: None };
     let plans = PlanContext { catalog, info: cx.info.clone() };
     let (plan, _) = plan_modify(&plans, &modify, Around::default())?;
     run(cx, plan).await

@@ -7,6 +7,7 @@ use crate::catalog::{Descriptor, Persistence, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
+use txn::TableMode;
 
 /// The tables directly below one.
 pub(super) fn children(cx: &ExecContext<'_>, table: Oid) -> Vec<Oid> {
@@ -27,6 +28,11 @@ pub(super) fn members(cx: &ExecContext<'_>, table: Oid, only: bool) -> Vec<Oid> 
 
 /// Has a member alone, to change it along with its parent. Only its owner may.
 pub(super) async fn take(cx: &mut ExecContext<'_>, member: Oid) -> Result<TableDescriptor> {
+    lock(cx, member, TableMode::AccessExclusive).await
+}
+
+/// As `take`, in any mode.
+pub(super) async fn lock(cx: &mut ExecContext<'_>, member: Oid, mode: TableMode) -> Result<TableDescriptor> {
     let table = index::current(cx, member)?;
     change::require_owner(cx, "table", &table.name, table.owner)?;
     if is_of_other_session(cx, &table) {
@@ -34,7 +40,7 @@ pub(super) async fn take(cx: &mut ExecContext<'_>, member: Oid) -> Result<TableD
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     change::refuse_waiting(cx, &table, "ALTER TABLE")?;
-    change::exclude_users(cx, &table).await?;
+    change::lock_table(cx, &table, mode).await?;
     Ok(table)
 }
 

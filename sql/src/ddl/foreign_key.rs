@@ -26,6 +26,7 @@ use sqlparser::ast::{
     ReferentialAction as AstAction,
 };
 use std::sync::Arc;
+use txn::TableMode;
 
 pub(super) async fn add(
     cx: &mut ExecContext<'_>,
@@ -45,9 +46,9 @@ pub(super) async fn add(
     if table.partitioned.is_some() && (only || not_valid) {
         return Err(on_partitioned(&table, &parent, only));
     }
-    change::exclude_users(cx, &table).await?;
+    change::lock_table(cx, &table, TableMode::ShareRowExclusive).await?;
     if parent.oid != table.oid {
-        change::exclude_users(cx, &parent).await?;
+        change::lock_table(cx, &parent, TableMode::ShareRowExclusive).await?;
     }
     let columns = numbers(&table, &key.columns)?;
     let set_columns = set_columns(&table, &set, &columns)?;

@@ -53,7 +53,7 @@ pub(super) async fn relation(oid: Oid, name: String, cx: &mut ExecContext<'_>) -
         Descriptor::Index(d) => {
             d.name = name;
             let table = index::current(cx, d.table)?;
-            change::exclude_users(cx, &table).await?;
+            change::exclude_definitions(cx, &table).await?;
         }
         _ => return Err(SqlError::internal("not a relation")),
     }

@@ -46,6 +46,7 @@ pub(super) async fn alter(
 ) -> Result<()> {
     // A new owner leaves the count alone: others may go on counting.
     if options.iter().any(|option| !matches!(option, SequenceOption::OwnedBy(_))) {
+        change::lock_sequence(cx, &sequence).await?;
         // The count goes on where it stands, under the new rules.
         let view = cx.node.db.view(cx.node.db.snapshot_ts());
         let now = cx.node.sequences.state(&view, &sequence).await?;

@@ -17,7 +17,7 @@ const MOST_COLUMNS: usize = 8;
 pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = table(&create.table, cx)?;
     change::require_owner(cx, "table", &found.name, found.owner)?;
-    change::exclude_users(cx, &found).await?;
+    change::exclude_definitions(cx, &found).await?;
     let mut table = index::current(cx, found.oid)?;
     let (mut columns, mut expressions) = (vec![], vec![]);
     for column in &create.columns {
@@ -57,7 +57,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
         expressions,
         comment: None,
     });
-    change::replace(cx, Descriptor::Table(table)).await
+    change::annotate(cx, Descriptor::Table(table)).await
 }
 
 fn kind(name: &Ident) -> Result<char> {
@@ -143,7 +143,7 @@ pub(super) async fn alter(
             return Err(SqlError::not_built("ALTER STATISTICS ... SET STATISTICS"));
         }
     }
-    change::replace(cx, Descriptor::Table(table)).await
+    change::annotate(cx, Descriptor::Table(table)).await
 }
 
 fn refuse_taken(
@@ -161,16 +161,16 @@ fn refuse_taken(
 pub(super) async fn comment(name: &ObjectName, text: Option<String>, cx: &mut ExecContext<'_>) -> Result<()> {
     let (mut table, at) = find(name, cx)?;
     table.statistics[at].comment = text;
-    change::replace(cx, Descriptor::Table(table)).await
+    change::annotate(cx, Descriptor::Table(table)).await
 }
 
 pub(super) async fn drop(names: &[ObjectName], if_exists: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     for name in names {
         match find(name, cx) {
             Ok((mut table, at)) => {
-                change::exclude_users(cx, &table).await?;
+                change::exclude_definitions(cx, &table).await?;
                 table.statistics.remove(at);
-                change::replace(cx, Descriptor::Table(table)).await?;
+                change::annotate(cx, Descriptor::Table(table)).await?;
             }
             Err(error) => missing(error, if_exists, cx)?,
         }

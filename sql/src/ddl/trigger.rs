@@ -14,13 +14,14 @@ use crate::plan::trigger_condition;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState, bind, parse, privilege};
 use sqlparser::ast::{Expr, Ident, ObjectName};
+use txn::TableMode;
 
 pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> Result<()> {
     let mut table = relation::for_new(create, cx)?;
     let (role, catalog) = (cx.info.role, cx.txn.catalog().snapshot());
     relation::require_trigger(catalog, role, &table)?;
     relation::refuse_misplaced(create, catalog, &table)?;
-    change::exclude_writers(cx, &table).await?;
+    change::lock_table(cx, &table, TableMode::ShareRowExclusive).await?;
     let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
         let message = format!("function {}() does not exist", display(&create.function));
         SqlError::new(SqlState::UNDEFINED_FUNCTION, message)

@@ -32,6 +32,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a view")));
         };
         change::require_owner(cx, "view", &name, old.owner)?;
+        change::exclude_users(cx, &old.as_table()).await?;
         refuse_other_columns(cx, &old.columns, &columns)?;
         for (column, old) in columns.iter_mut().zip(&old.columns) {
             (column.acl, column.comment) = (old.acl.clone(), old.comment.clone());

@@ -90,6 +90,22 @@ impl SessionLocks {
         Ok(())
     }
 
+    /// Locks a sequence until the transaction ends. Parallel workers call `nextval` without the transaction at hand.
+    pub(crate) async fn lock_sequence(
+        &self,
+        object: LockObject,
+        mode: TableMode,
+        timeout: Option<Duration>,
+    ) -> Result<()> {
+        let (table, scope) = (self.table()?, LockScope::Transaction);
+        if !table.holds(object, mode) && !self.try_lock(Advisory { object, mode, scope })? {
+            Box::pin(table.lock(object, mode, scope, WaitPolicy::Wait { timeout }))
+                .await
+                .map_err(txn_error)?;
+        }
+        Ok(())
+    }
+
     pub fn try_lock(&self, lock: Advisory) -> Result<bool> {
         self.note(lock);
         Ok(self.table()?.try_lock(lock.object, lock.mode, lock.scope))

@@ -21,7 +21,11 @@ pub struct TableUse {
 /// What a statement locks, beside the rows that it changes.
 #[derive(Clone, Debug, Default)]
 pub struct Locks {
+    /// Views first, the outer ones before the inner: a statement that waits for a view must not hold its tables, which the
+    /// transaction that has dropped the view may alter next.
     pub tables: Vec<TableUse>,
+    /// How many of `tables` are views.
+    views: usize,
     /// The strongest lock of rows that a query asks for.
     pub rows: Option<LockStrength>,
     /// One of the tables stands for the rows of its partitions or heirs, too.
@@ -100,7 +104,7 @@ impl Locks {
 
     /// In the order of their OIDs, so that statements over the same tables do not wait in a ring.
     fn sorted(mut self) -> Locks {
-        self.tables.sort_by_key(|table| table.table);
+        self.tables[self.views..].sort_by_key(|table| table.table);
         self
     }
 
@@ -112,7 +116,20 @@ impl Locks {
         }
     }
 
+    fn add_view(&mut self, relation: &Descriptor, mode: TableMode) {
+        let Descriptor::View(view) = relation else { return };
+        if let Some(known) = self.tables.iter_mut().find(|known| known.table == view.oid) {
+            known.mode = known.mode.max(mode);
+            return;
+        }
+        self.tables.insert(self.views, TableUse { database: view.database, table: view.oid, mode });
+        self.views += 1;
+    }
+
     fn add_target(&mut self, modify: &Modify) {
+        for relation in modify.uses.iter().map(|used| &used.relation).chain([&modify.table]) {
+            self.add_view(relation, TableMode::RowExclusive);
+        }
         if let Some(table) = modify.table.as_table() {
             self.names_family |= table.partitioned.is_some();
             self.add(&table, TableMode::RowExclusive);
@@ -120,6 +137,9 @@ impl Locks {
     }
 
     fn add_query(&mut self, query: &Query) {
+        if let Some(view) = &query.view {
+            self.add_view(view, TableMode::AccessShare);
+        }
         for (at, entry) in query.ranges.iter().enumerate() {
             if let Some(descriptor) = entry.kind.table()
                 && let Descriptor::Table(table) = &**descriptor

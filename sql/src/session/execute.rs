@@ -15,7 +15,7 @@ use crate::info::PlanSettings;
 use crate::info::effects::Effect;
 use crate::ir::OutputColumn;
 use crate::parse::alone::may_end;
-use crate::parse::{Body, SessionStatement, Statement};
+use crate::parse::{Body, Isolation, SessionStatement, Statement};
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, Source};
 use crate::shared::Phase;
@@ -199,7 +199,8 @@ impl Session {
         }
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
         let enters_past = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
-        if enters_past || self.txn.unsealed.is_some() {
+        let checks_reads = self.txn.modes.isolation == Isolation::Serializable && self.is_read_check_due();
+        if enters_past || checks_reads || self.txn.unsealed.is_some() {
             return None;
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;
@@ -357,6 +358,9 @@ impl Session {
             self.allow_again(plan);
             let outcome = self.execute(&mut execution, max_rows, sink).await;
             let has_waited = self.asks_again();
+            if self.txn.modes.isolation == Isolation::Serializable {
+                Box::pin(self.check_serializable(&outcome)).await?;
+            }
             let error = match outcome {
                 Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
                 Ok(progress) => {

@@ -13,9 +13,9 @@ impl Session {
     /// Parse of a text that was analysed before. `None`: `parse` does it, and may take long.
     pub fn parse_known(&mut self, name: &str, text: &str, declared: &[Oid]) -> Option<Result<()>> {
         self.begin_command();
-        let prepared = self.known(text, declared)?;
+        let prepared = self.known(text, declared).filter(|prepared| self.try_lock_analysed(prepared))?;
         self.show_text(text);
-        Some(self.name_free(name).map(|()| self.statements.put(name, prepared, self.statement_start)))
+        Some(self.name_free(name).map(|()| self.keep_statement(name, prepared)))
     }
 
     fn name_free(&mut self, name: &str) -> Result<()> {
@@ -26,8 +26,8 @@ impl Session {
         self.statements.check_free(name)
     }
 
-    /// Parse. `declared` are the type OIDs the client gave, 0 for those to infer.
-    pub fn parse(&mut self, name: &str, text: &str, declared: Vec<Oid>) -> Result<()> {
+    /// Parse, up to `keep_statement`. `declared` are the type OIDs the client gave, 0 for those to infer.
+    pub fn parse(&mut self, name: &str, text: &str, declared: Vec<Oid>) -> Result<Arc<Prepared>> {
         self.begin_command();
         self.show_text(text);
         self.name_free(name)?;
@@ -47,8 +47,12 @@ impl Session {
             let types = prepared.declared.iter().copied();
             self.analysed.put(text, types, Known::Prepared(prepared.clone()));
         }
+        Ok(prepared)
+    }
+
+    /// Ends Parse, when the statement's tables are locked.
+    pub fn keep_statement(&mut self, name: &str, prepared: Arc<Prepared>) {
         self.statements.put(name, prepared, self.statement_start);
-        Ok(())
     }
 
     /// The statement that a Bind or Describe names. `None`: `statement` has to plan it again, which may take long.

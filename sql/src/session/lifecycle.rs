@@ -298,6 +298,7 @@ impl Session {
             self.follow_defaults();
             self.begin_transaction(Phase::Implicit);
         }
+        self.follow_catalog();
         self.follow_transaction_timeout();
     }
 
@@ -317,6 +318,8 @@ impl Session {
         self.txn.start = self.statement_start;
         self.txn.undo = Some(self.settings.layers());
         self.txn.has_queried = false;
+        self.txn.unlocked_plan = None;
+        self.txn.read_checks = 0;
         self.txn.moment = None;
         self.txn.unsealed = None;
     }
@@ -340,7 +343,18 @@ impl Session {
         Ok(&self.catalog.1)
     }
 
-    /// Gives the newest catalog to the transaction, unless it changed definitions itself.
+    /// Lets the next statement be analysed with the definitions that it will run with.
+    pub(super) fn follow_catalog(&mut self) {
+        let published = self.node.catalog.last_published();
+        let is_behind =
+            self.txn.handle.as_ref().is_some_and(|handle| run::snapshot(handle).version.0 < published);
+        if is_behind && self.sees_newest() {
+            // It fails if the database was dropped, which `start_query` reports.
+            let _ = self.refresh_catalog();
+        }
+    }
+
+    /// Gives the newest catalog to the transaction.
     pub(super) fn refresh_catalog(&mut self) -> Result<()> {
         self.newest_catalog()?;
         let keeps_snapshot = !self.sees_newest();

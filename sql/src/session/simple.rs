@@ -53,6 +53,9 @@ impl Session {
             Some(alike) => alike,
             None => (self.known(text, &[]).filter(|prepared| prepared.params.is_empty())?, vec![]),
         };
+        if !self.try_lock_analysed(&prepared) {
+            return None;
+        }
         let params = self.literal_values(&literals, &prepared)?;
         self.portals.remove("");
         self.show_text(text);
@@ -112,6 +115,12 @@ impl Session {
 
     /// Makes the portal of one statement of a query string.
     pub fn open(&mut self, statement: Statement) -> Result<Portal> {
+        let prepared = self.analyse_simple(statement)?;
+        self.open_analysed(prepared)
+    }
+
+    /// The first half of `open`, for a caller that locks the statement's tables in between.
+    pub fn analyse_simple(&mut self, statement: Statement) -> Result<Arc<Prepared>> {
         self.check_allowed(&statement)?;
         let alone = is_alone(&statement).then(|| statement.text.clone());
         let prepared = Arc::new(self.analyse(Some(statement), Vec::new())?);
@@ -120,6 +129,11 @@ impl Session {
         {
             self.analysed.put(&text, [].into_iter(), Known::Prepared(prepared.clone()));
         }
+        Ok(prepared)
+    }
+
+    /// The second half of `open`.
+    pub fn open_analysed(&mut self, prepared: Arc<Prepared>) -> Result<Portal> {
         self.portal(prepared, Vec::new(), Formats::default())
     }
 

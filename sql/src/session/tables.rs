@@ -1,4 +1,7 @@
 //! Locks of tables: those that a plan takes before its snapshot, and beginning again after a wait.
+//!
+//! A statement takes them right after its analysis, before the client is told its columns and parameters, so that it can
+//! be analysed again after a wait for ALTER TABLE. One that was prepared in an earlier transaction takes them when it runs.
 
 use super::lifecycle::Session;
 use super::run;
@@ -16,6 +19,45 @@ use std::sync::Arc;
 const MOST_TRIES: usize = 10;
 
 impl Session {
+    /// Locks the tables of a statement that was just analysed. `false`: that takes `lock_analysed`.
+    pub fn try_lock_analysed(&mut self, prepared: &Prepared) -> bool {
+        let Some(plan) = &prepared.plan else { return true };
+        self.txn.unlocked_plan = None;
+        if !self.must_lock(plan) {
+            self.txn.unlocked_plan = Some(Arc::as_ptr(plan).addr());
+        } else if !self
+            .txn
+            .handle
+            .as_mut()
+            .is_some_and(|txn| txn.try_lock_tables(&self.node, &plan.locks.tables))
+        {
+            return false;
+        }
+        !self.is_outdated(plan)
+    }
+
+    /// Waits for the tables of a statement that was just analysed; the statement under their definitions after the wait.
+    pub async fn lock_analysed(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
+        while let Some(plan) = prepared.plan.clone() {
+            if self.must_lock(&plan) {
+                self.with_context(async |cx| wait_for_tables(cx, &plan).await).await?;
+            }
+            if !self.is_outdated(&plan) {
+                break;
+            }
+            self.refresh_catalog()?;
+            prepared = Arc::new(self.analyse(prepared.statement.clone(), prepared.declared.clone())?);
+            if prepared.runs()?.locks.tables == plan.locks.tables {
+                break;
+            }
+        }
+        Ok(prepared)
+    }
+
+    fn is_outdated(&self, plan: &Plan) -> bool {
+        self.node.catalog.last_published() > plan.catalog.version.0 && self.sees_newest()
+    }
+
     /// Begins the query of a statement: its tables are locked, then it gets its snapshot. A plan that does
     /// not fit the catalog any more, because it waited or because it was made long ago, is made again.
     pub(super) async fn begin_plan(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
@@ -87,10 +129,19 @@ impl Session {
         Err(SqlError::schema_changed())
     }
 
-    /// A reader that ends with its statement needs no lock as long as nobody wants the table for himself.
+    /// A reader that ends with its statement needs no lock as long as nobody wants the table for himself. If
+    /// somebody does only since its analysis, the reader was first.
     fn must_lock(&self, plan: &Plan) -> bool {
         let locks = &plan.locks;
-        let passes = || self.txn.phase == Phase::Implicit && locks.reads_only() && !self.locks().must_ask();
+        let was_first = || {
+            self.txn.unlocked_plan == Some(std::ptr::from_ref(plan).addr())
+                && self.node.catalog.is_unchanged_since(plan.catalog.version)
+        };
+        let passes = || {
+            self.txn.phase == Phase::Implicit
+                && locks.reads_only()
+                && (!self.locks().must_ask() || was_first())
+        };
         !locks.tables.is_empty() && !passes()
     }
 

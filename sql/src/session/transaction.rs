@@ -36,6 +36,10 @@ pub struct SessionTxn {
     pub(super) start: i64,
     /// A query ran: isolation and snapshot are fixed.
     pub(super) has_queried: bool,
+    /// The address of the plan that was analysed last, if it needed no table locks then.
+    pub(super) unlocked_plan: Option<usize>,
+    /// How often its reads were checked ahead of the commit.
+    pub(super) read_checks: u8,
     /// The AS OF SYSTEM TIME of the query that has begun it.
     pub(super) moment: Option<String>,
     pub(super) unsealed: Option<Unsealed>,
@@ -54,6 +58,8 @@ impl Default for SessionTxn {
             deferred: DeferredList::default(),
             start: 0,
             has_queried: false,
+            unlocked_plan: None,
+            read_checks: 0,
             moment: None,
             unsealed: None,
             timeout: None,

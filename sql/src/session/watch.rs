@@ -2,7 +2,7 @@
 //! `log_lock_waits`. There are none unless these are set.
 
 use super::lifecycle::Session;
-use super::portals::Portal;
+use super::statements::Prepared;
 use crate::info::locks::SessionLocks;
 use crate::log::{STATEMENT, Who, bounded, millis};
 use crate::parse::secrets::shown_text;
@@ -53,12 +53,12 @@ impl Session {
         }
     }
 
-    /// Logs the long waits for locks of a portal that is about to run, if `log_lock_waits` says so.
-    pub fn watch_lock_waits(&self, portal: &Portal) -> Option<Watcher> {
+    /// Logs the long waits for locks of a statement that is about to run, if `log_lock_waits` says so.
+    pub fn watch_lock_waits(&self, prepared: &Prepared) -> Option<Watcher> {
         let log = &self.settings.live().log;
         log.lock_waits.then(|| {
             let (session, locks) = (self.entry.handle.clone(), Arc::downgrade(self.locks()));
-            Watcher::spawn(log_waits(session, locks, portal.prepared.text(), log.long_wait))
+            Watcher::spawn(log_waits(session, locks, prepared.text(), log.long_wait))
         })
     }
 }

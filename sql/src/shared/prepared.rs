@@ -7,7 +7,7 @@
 //! goes away. A restart brings back what has rows, before the first session begins.
 
 use super::{RunningXid, XidStatus};
-use crate::catalog::store::{prepared_key, prepared_span};
+use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
@@ -241,6 +241,8 @@ fn rows(gid: &str, image: &[u8]) -> impl Iterator<Item = txn::Key> {
 }
 
 async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
+    // It has promised to commit, and its table locks have kept out every change of a definition that concerns it.
+    txn.require_only_alive(&catalog_span());
     let image = txn.image();
     rows(gid, &image).for_each(|key| txn.delete(key));
     txn.commit_detached(&image).await.map(drop)

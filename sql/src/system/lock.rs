@@ -58,6 +58,17 @@ fn blocking_pids(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::array(Oid::INT4, pids.collect()))
 }
 
+/// Whether a session waits for one of some others.
+fn is_blocked(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (Datum::Array(blockers), Datum::Array(others)) = (blocking_pids(cx, args)?, &args[1]) else {
+        return Err(SqlError::internal("process IDs that are no array"));
+    };
+    let is_other = |pid: &Datum| {
+        others.items.iter().any(|other| matches!((pid, other), (Datum::Int4(a), Datum::Int4(b)) if a == b))
+    };
+    Ok(Datum::Bool(blockers.items.iter().any(is_other)))
+}
+
 pub(crate) const TABLE: Table = &[
     ("pg_advisory_lock_int8", |cx, args| lock(cx, args, Exclusive, Session)),
     ("pg_advisory_lock_int4", |cx, args| lock(cx, args, Exclusive, Session)),
@@ -81,4 +92,5 @@ pub(crate) const TABLE: Table = &[
     ("pg_advisory_unlock_shared_int4", |cx, args| unlock(cx, args, Share)),
     ("pg_advisory_unlock_all", unlock_all),
     ("pg_blocking_pids", blocking_pids),
+    ("pg_isolation_test_session_is_blocked", is_blocked),
 ];

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use storage::Ts;
 use storage::engine::Span;
 
+use crate::commit::check_span;
+use crate::key::coverage;
 use crate::planted::Bug;
-use crate::{Key, Transaction};
+use crate::{Error, Key, Result, Transaction};
 
 /// A required read: what must still hold when the transaction commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +91,37 @@ impl Transaction {
             since: observed,
             may_change: MayChange::WithoutNewRows,
         });
+    }
+
+    /// What `require` has asked of the keys of a span becomes what `require_alive` asks.
+    pub fn require_only_alive(&mut self, span: &Span) {
+        for (_, require) in self.required.iter_mut().filter(|(key, _)| span.contains(key)) {
+            *require = Require::Alive;
+        }
+    }
+
+    /// `Error::ReadConflict` if what a SERIALIZABLE transaction has read has changed already: it cannot commit any
+    /// write. Success promises nothing. Reads those spans again whose indexes have had a commit since the snapshot.
+    pub async fn check_reads(&self) -> Result<()> {
+        let Some(reads) = &self.reads else { return Ok(()) };
+        let (db, since) = (&self.db, self.statement_ts());
+        let (keys, spans) = reads.all();
+        for key in keys {
+            if !db.is_unchanged(&key, since) && db.read_newest(&key).await?.ts > since {
+                return Err(Error::ReadConflict { key });
+            }
+        }
+        for span in spans {
+            if db.participant.changes.stamp(coverage(&span), since).is_some() {
+                continue;
+            }
+            let required = RequiredSpan { span, since, may_change: MayChange::Nothing };
+            match check_span(db, &required, Ts::MAX, &|_| Ok(false)).await {
+                Err(Error::WriteConflict { key }) => return Err(Error::ReadConflict { key }),
+                checked => checked?,
+            }
+        }
+        Ok(())
     }
 
     /// All required reads that are in memory, in key order, each key once.

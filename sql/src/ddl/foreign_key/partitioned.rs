@@ -135,7 +135,7 @@ pub(in crate::ddl) async fn validate_copies(
             .iter_mut()
             .filter(|own| own.oid == copy.oid)
             .for_each(|own| own.not_valid = false);
-        change::replace(cx, Descriptor::Table(partition)).await?;
+        change::annotate(cx, Descriptor::Table(partition)).await?;
     }
     Ok(())
 }

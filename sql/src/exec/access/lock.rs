@@ -56,6 +56,8 @@ async fn lock_row(
     wait: WaitPolicy,
     known: Known,
 ) -> Result<Locked> {
+    // Advisory locks that the row's predicate has asked for come first.
+    cx.info.locks.settle(cx.info.lock_timeout).await?;
     let txn = cx.txn.open(cx.node);
     let locked = match known {
         Known::Nothing => txn.lock_row(key, mode, wait).await,
@@ -102,7 +104,14 @@ pub(crate) async fn lock_relation(
     wait: WaitPolicy,
 ) -> Result<()> {
     match cx.txn.begin(cx.node).lock_table(object, mode, wait).await {
-        Ok(()) => await_definition(cx, object).await,
+        Ok(()) => {
+            if let LockObject::Table { table, .. } = object
+                && mode <= TableMode::RowExclusive
+            {
+                cx.txn.note_lock(Oid(table), mode);
+            }
+            await_definition(cx, object).await
+        }
         Err(txn::Error::LockNotAvailable { .. }) => {
             let message = format!("could not obtain lock on relation \"{table}\"");
             Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message))
@@ -129,7 +138,7 @@ pub(crate) async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Re
     Ok(())
 }
 
-/// Definitions are published a moment after the commit that made them, when its locks are free already.
+/// Definitions are published a moment after the commit that made them, whose locks may not conflict with the caller's.
 pub(super) async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
     let LockObject::Table { database, table } = object else { return Ok(()) };
     // A table that joins or leaves a family rewrites the name of its parent, not the descriptor.

@@ -1,7 +1,7 @@
 //! Going on to the newest definitions in the middle of a transaction.
 //!
-//! One that has changed definitions itself keeps its catalog, and so do the statements of a function, though under READ
-//! COMMITTED each has a snapshot of its own. That will not do for a family: its rows may be in a member that has come since.
+//! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a family
+//! may need them while it runs: its rows may be in a member that has come since.
 
 use super::ExecContext;
 use super::lock::{await_definition, lock_tables};
@@ -71,10 +71,18 @@ pub(crate) async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Resu
     Ok(newer_than(plan.catalog.version, cx).is_some())
 }
 
-/// The same for a statement inside of another, whose tables are not locked yet.
+/// Locks the tables of a statement inside of another; `true`: the transaction has a newer catalog than the plan then.
 pub(crate) async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     lock_tables(cx, plan).await?;
-    Ok(may_miss_members(plan, cx.node) && learn_members(plan, cx).await?)
+    if may_miss_members(plan, cx.node) { learn_members(plan, cx).await } else { Ok(follow_catalog(cx)) }
+}
+
+/// Gives a READ COMMITTED transaction the definitions that others have committed; `false`: there are none.
+pub(crate) fn follow_catalog(cx: &mut ExecContext<'_>) -> bool {
+    let known = cx.txn.catalog().snapshot().version;
+    !cx.txn.options().isolation.keeps_snapshot()
+        && cx.node.catalog.last_published() > known.0
+        && newer_than(known, cx).is_some()
 }
 
 /// The newest catalog, of which the caller knows that it is newer than `known`. A transaction that keeps its snapshot has

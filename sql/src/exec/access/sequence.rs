@@ -11,7 +11,47 @@ use crate::privilege::need::require_sequence;
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
-use txn::Access;
+use std::borrow::Cow;
+use txn::{Access, LockObject, TableMode};
+
+/// The lock of a transaction that drops a sequence, or changes how it counts.
+pub(crate) const ALTER_MODE: TableMode = TableMode::ShareRowExclusive;
+
+pub(crate) fn lock_object(sequence: &SequenceDescriptor) -> LockObject {
+    LockObject::Table { database: sequence.database.0, table: sequence.oid.0 }
+}
+
+/// Locks a sequence of `catalog` for counting, and answers its newest definition, at every isolation level: ALTER SEQUENCE
+/// moves the count to a new row, and the old row would give the same values again.
+async fn lock<'c>(
+    node: &SqlNode,
+    info: &SessionInfo,
+    catalog: &CatalogSnapshot,
+    known: &'c SequenceDescriptor,
+) -> Result<Cow<'c, SequenceDescriptor>> {
+    let object = lock_object(known);
+    info.locks.lock_sequence(object, TableMode::RowExclusive, info.lock_timeout).await?;
+    if node.catalog.last_published() <= catalog.version.0 || info.locks.table()?.holds(object, ALTER_MODE) {
+        return Ok(Cow::Borrowed(known));
+    }
+    match node.catalog.snapshot(known.database) {
+        // A transaction with definitions of its own may have created it.
+        Some(newest) if catalog.local_version == 0 || newest.sequence(known.oid).is_some() => {
+            sequence_of(&newest, known.oid).cloned().map(Cow::Owned)
+        }
+        _ => Ok(Cow::Borrowed(known)),
+    }
+}
+
+/// The next value for a serial or identity column.
+pub(crate) async fn next_value(
+    cx: &ExecContext<'_>,
+    catalog: &CatalogSnapshot,
+    sequence: &SequenceDescriptor,
+) -> Result<i64> {
+    let sequence = lock(cx.node, cx.info, catalog, sequence).await?;
+    cx.node.sequences.next(&cx.node.db, &sequence).await
+}
 
 /// Fetches what one row's calls need: `calls` holds the argument of each.
 pub(crate) async fn fetch_for_row(
@@ -68,7 +108,8 @@ pub(crate) async fn fetch(
     }
     let descriptor = sequence_of(catalog, sequence)?;
     require_sequence(catalog, info.role, descriptor, Privileges::USAGE.with(Privileges::UPDATE))?;
-    let values = node.sequences.take(&node.db, descriptor, count).await?;
+    let descriptor = lock(node, info, catalog, descriptor).await?;
+    let values = node.sequences.take(&node.db, &descriptor, count).await?;
     info.sequences.add_fetched(sequence, values);
     Ok(())
 }
@@ -77,8 +118,9 @@ pub(crate) async fn fetch(
 pub(crate) async fn store_set(cx: &ExecContext<'_>) -> Result<()> {
     for (sequence, state) in cx.info.sequences.take_unstored() {
         check_access(cx, "setval")?;
-        let descriptor = sequence_of(cx.txn.catalog().snapshot(), sequence)?;
-        Box::pin(cx.node.sequences.set(&cx.node.db, descriptor, state)).await?;
+        let catalog = cx.txn.catalog().snapshot();
+        let descriptor = Box::pin(lock(cx.node, cx.info, catalog, sequence_of(catalog, sequence)?)).await?;
+        Box::pin(cx.node.sequences.set(&cx.node.db, &descriptor, state)).await?;
     }
     Ok(())
 }

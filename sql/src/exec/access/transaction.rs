@@ -278,8 +278,7 @@ impl TxnHandle {
     /// Locks tables for a statement; `false`: one of them is not free.
     pub fn try_lock_tables(&mut self, node: &SqlNode, tables: &[TableUse]) -> bool {
         tables.iter().all(|table| {
-            // The modes of statements contain each other.
-            if self.locked.iter().any(|(locked, mode)| *locked == table.table && *mode >= table.mode) {
+            if self.has_locked(table.table, table.mode) {
                 return true;
             }
             let granted = self.begin(node).try_lock_table(table.object(), table.mode);
@@ -290,10 +289,20 @@ impl TxnHandle {
         })
     }
 
-    /// LOCK TABLE has locked one. Of its modes only this is known: each contains that of a reader.
-    pub fn note_lock(&mut self, table: Oid) {
-        if !self.has_used(|used| used == table) {
-            self.locked.push((table, TableMode::AccessShare));
+    /// The modes of statements contain each other.
+    fn has_locked(&self, table: Oid, mode: TableMode) -> bool {
+        self.locked.iter().any(|(locked, held)| *locked == table && *held >= mode)
+    }
+
+    /// Whether a statement has taken ROW EXCLUSIVE on the table.
+    pub(crate) fn is_locked_for_writing(&self, table: Oid) -> bool {
+        self.has_locked(table, TableMode::RowExclusive)
+    }
+
+    /// The transaction has got a lock that contains `mode`, one of the three that statements take.
+    pub fn note_lock(&mut self, table: Oid, mode: TableMode) {
+        if !self.has_locked(table, mode) {
+            self.locked.push((table, mode));
         }
     }
 
@@ -332,10 +341,14 @@ impl TxnHandle {
             .any(|(old, new)| old.storage_id != new.storage_id)
     }
 
-    /// Replaces the catalog by a newer committed one, unless the transaction changed its own.
+    /// Replaces the catalog by a newer committed one, under the transaction's own changes.
     pub fn refresh_catalog(&mut self, catalog: &Arc<CatalogSnapshot>) {
-        if self.catalog.changes().is_empty() && !Arc::ptr_eq(self.catalog.shared(), catalog) {
-            self.catalog = TxnCatalog::new(catalog.clone());
+        let is_other = match self.catalog.changes() {
+            [] => !Arc::ptr_eq(self.catalog.shared(), catalog),
+            _ => catalog.version > self.catalog.snapshot().version,
+        };
+        if is_other {
+            self.catalog.rebase(catalog.clone());
         }
     }
 

@@ -29,10 +29,15 @@ pub(super) async fn pin_table(
         Some(newest) => newest,
         None => {
             let key = Key::from(descriptor_key(table.database, table.oid));
+            let is_locked = cx.txn.is_locked_for_writing(table.oid);
             let txn = cx.txn.open(cx.node);
             let source = txn.latest(&key).await.map_err(txn_error)?.source;
             let LatestSource::Committed(newest) = source else { return Ok(()) };
-            txn.require(key, newest);
+            match is_locked {
+                // The lock lets only those changes pass that do not concern writers, such as VALIDATE CONSTRAINT.
+                true => txn.require_alive(key),
+                false => txn.require(key, newest),
+            }
             refuse_other_indexes(catalog, table, cx)?;
             cx.txn.pin(table.oid, newest);
             newest

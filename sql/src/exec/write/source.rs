@@ -2,7 +2,7 @@
 
 use super::integer_of;
 use crate::exec::access::ExecContext;
-use crate::exec::access::sequence::fetch_for_row;
+use crate::exec::access::sequence::{fetch_for_row, next_value};
 use crate::expr::EvalContext;
 use crate::plan::ColumnSource;
 use crate::types::Datum;
@@ -29,7 +29,7 @@ pub(crate) async fn column_value(
             let descriptor = eval.call.catalog.sequence(*sequence);
             let descriptor =
                 descriptor.ok_or_else(|| SqlError::internal("default of a sequence that does not exist"))?;
-            let value = cx.node.sequences.next(&cx.node.db, descriptor).await?;
+            let value = next_value(cx, eval.call.catalog, descriptor).await?;
             cx.info.sequences.record(*sequence, value);
             integer_of(ty.oid, value)
         }

@@ -3,7 +3,7 @@
 use super::Run;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::exec::access::cursor::is_query;
-use crate::exec::access::newest::{Again, lock_and_learn, renew};
+use crate::exec::access::newest::{Again, follow_catalog, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_piece};
 use crate::parse::plpgsql::program::{Into, PieceId, Source, Target};
@@ -87,15 +87,18 @@ impl Run {
 
     /// `None`: the text of EXECUTE is empty.
     async fn ready_if_any(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
+        if self.body.routine.signature.is_volatile && follow_catalog(cx) {
+            self.body.follow(cx)?;
+        }
         let Source::Query(piece) = source else { return self.executed(cx).await };
         let ready = self.of_piece(piece, cx)?;
         if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx).map(Some) } else { Ok(Some(ready)) }
     }
 
-    /// Whether a statement has to be planned again, since the families that its snapshot will show have other members.
+    /// Whether a statement has to be planned again, since definitions have changed by the time it has its locks.
     async fn is_outdated(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<bool> {
         let plan = &ready.planned.plan;
-        if !plan.locks.names_family || !self.body.routine.signature.is_volatile {
+        if plan.locks.tables.is_empty() || !self.body.routine.signature.is_volatile {
             return Ok(false);
         }
         let learned = Box::pin(lock_and_learn(plan, cx)).await.map_err(|error| self.failed(error, ready))?;

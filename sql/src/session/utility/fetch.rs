@@ -43,7 +43,8 @@ impl Session {
                 "DECLARE CURSOR needs a SELECT or VALUES",
             ));
         }
-        let prepared = self.begin_plan(Arc::new(prepared)).await?;
+        let prepared = self.lock_analysed(Arc::new(prepared)).await?;
+        let prepared = self.begin_plan(prepared).await?;
         let plan = prepared.runs()?;
         if let PlanKind::Denied(error) = &plan.kind {
             return Err(error.clone());
