@@ -44,6 +44,9 @@ impl Connection {
     pub(super) async fn run_known(&mut self, frame: &Frame, portal: Portal) -> io::Result<()> {
         let (text, before) = (portal.text(), self.mark());
         if let Err(error) = self.run_portal(portal, true).await? {
+            if self.rewinds_outdated(before) {
+                return Box::pin(self.query(frame)).await;
+            }
             self.take_description_back(before, &error, |own| own.query_text(frame));
             self.error_in(frame, &error, text);
         }
@@ -85,12 +88,24 @@ impl Connection {
                 Err(error) => Err(error),
             };
             if let Err(error) = run {
+                if count == 1 && self.rewinds_outdated(before) {
+                    return Box::pin(self.query(frame)).await;
+                }
                 self.take_description_back(before, &error, |_| text[range].to_owned());
                 self.error(&error, Some(&text));
                 break;
             }
         }
         self.sync_and_ready().await
+    }
+
+    /// Whether a query has to begin again, since its columns changed between their description and its start.
+    fn rewinds_outdated(&mut self, before: Mark) -> bool {
+        let rewinds = self.session.take_outdated() && before.sent == self.sent;
+        if rewinds {
+            self.out.truncate(before.at);
+        }
+        rewinds
     }
 
     fn query_text(&self, frame: &Frame) -> String {

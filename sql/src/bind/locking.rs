@@ -2,6 +2,7 @@
 
 use super::Binder;
 use super::coerce::place;
+use crate::catalog::builtin::PG_CLASS;
 use crate::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, LockWait, Query, RowLock,
 };
@@ -102,7 +103,13 @@ fn check_lockable(query: &Query, strength: LockStrength) -> Result<()> {
 
 fn all_ranges(query: &Query) -> Vec<FromIndex> {
     let lockable = |kind: &FromKind| {
-        matches!(kind, FromKind::Table(_) | FromKind::Family(_) | FromKind::Subquery { .. })
+        matches!(
+            kind,
+            FromKind::Table(_)
+                | FromKind::Family(_)
+                | FromKind::Subquery { .. }
+                | FromKind::Virtual(PG_CLASS)
+        )
     };
     let ranges = query.ranges.iter().enumerate().filter(|(_, entry)| lockable(&entry.kind));
     ranges.map(|(at, _)| FromIndex(at as u32)).collect()

@@ -16,6 +16,8 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::{Arc, OnceLock};
 
+pub(crate) const PG_CLASS: Oid = Oid(1259);
+
 /// The rows of a file, those of extensions last.
 #[derive(Clone, Copy, Default)]
 struct Rows {

@@ -29,7 +29,7 @@ pub(super) async fn create(cx: &mut ExecContext<'_>, mut descriptor: Descriptor)
 pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
-    lock(cx, &name).await?;
+    lock(cx, &name, LockMode::Update).await?;
     refuse_type_name(cx, &descriptor)?;
     let txn = cx.txn.write(cx.node, "CREATE")?;
     if txn.get_latest(&name).await.map_err(txn_error)?.is_some() {
@@ -56,7 +56,7 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
 pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescriptor) -> Result<()> {
     exclude_definitions(cx, parent).await?;
     let name = Key::from(relation_name_key(parent.database, parent.schema, &parent.name)?);
-    lock(cx, &name).await?;
+    lock(cx, &name, LockMode::Update).await?;
     cx.txn.write(cx.node, "ALTER TABLE")?.put(name, parent.oid.0.to_le_bytes().to_vec().into());
     Ok(())
 }
@@ -142,7 +142,7 @@ async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) ->
         return Err(names::moves_temporary());
     }
     let name = Key::from(name_key(new)?);
-    lock(cx, &name).await?;
+    lock(cx, &name, LockMode::Update).await?;
     let txn = cx.txn.write(cx.node, "ALTER")?;
     if txn.get_latest(&name).await.map_err(txn_error)?.is_some() {
         return Err(taken(new));
@@ -162,7 +162,8 @@ pub(super) async fn remove(cx: &mut ExecContext<'_>, descriptor: &Descriptor) ->
         _ => {}
     }
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
-    lock_object(cx, &key).await?;
+    lock(cx, &key, LockMode::Update).await?;
+    require_seen(cx, &key).await?;
     let txn = cx.txn.write(cx.node, "DROP")?;
     txn.delete(key);
     txn.delete(name_key(descriptor)?.into());
@@ -311,7 +312,7 @@ async fn lock_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> R
 /// Locks the row of an object. A statement that does not know its newest state, since somebody else was faster,
 /// begins again.
 async fn lock_object(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
-    lock(cx, key).await?;
+    lock(cx, key, LockMode::NoKeyUpdate).await?;
     require_seen(cx, key).await
 }
 
@@ -323,10 +324,10 @@ async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     }
 }
 
-async fn lock(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
+async fn lock(cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
     let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
     let txn = cx.txn.write(cx.node, "DDL")?;
-    txn.lock(std::slice::from_ref(key), LockMode::Update, wait).await.map_err(txn_error)?;
+    txn.lock(std::slice::from_ref(key), mode, wait).await.map_err(txn_error)?;
     Ok(())
 }
 

@@ -20,7 +20,7 @@ use crate::{Oid, Result};
 const HEAP: Oid = Oid(2);
 pub(super) const BTREE: Oid = Oid(403);
 /// `pg_class` itself.
-pub(crate) const PG_CLASS: Oid = Oid(1259);
+pub(crate) use crate::catalog::builtin::PG_CLASS;
 
 /// What differs between the kinds of relations.
 struct Class<'a> {

@@ -4,7 +4,7 @@
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
 use crate::bind::body::leaves_trace;
-use crate::catalog::{Descriptor, NEXTVAL, TableDescriptor};
+use crate::catalog::{Descriptor, NEXTVAL, ReferentialAction, TableDescriptor};
 use crate::ir::{Bound, CteBody, Expr, ExprKind, FromIndex, FromKind, Modify, Query};
 use crate::registry::Registry;
 use crate::words::LockStrength;
@@ -98,7 +98,13 @@ impl Locks {
         }
         let sets_at = |columns: &[usize]| columns.iter().any(|at| sets(&[*at as i16 + 1]));
         for link in plan.referenced_by.iter().filter(|link| takes || sets_at(&link.parent_columns)) {
-            self.add(&link.child.table, TableMode::RowShare);
+            // An action that had to wait for a change of its table could not be planned again.
+            let action = if takes { link.key.on_delete } else { link.key.on_update };
+            let only_checks = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
+            self.add(
+                &link.child.table,
+                if only_checks { TableMode::RowShare } else { TableMode::RowExclusive },
+            );
         }
     }
 

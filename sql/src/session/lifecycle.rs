@@ -298,6 +298,7 @@ impl Session {
             self.follow_defaults();
             self.begin_transaction(Phase::Implicit);
         }
+        self.txn.is_plan_outdated = false;
         self.follow_catalog();
         self.follow_transaction_timeout();
     }

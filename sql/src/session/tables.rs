@@ -54,6 +54,12 @@ impl Session {
         Ok(prepared)
     }
 
+    /// Whether the statement that has just failed did not start: it read without locks, and ALTER TABLE has committed since
+    /// its analysis.
+    pub fn take_outdated(&mut self) -> bool {
+        std::mem::take(&mut self.txn.is_plan_outdated)
+    }
+
     fn is_outdated(&self, plan: &Plan) -> bool {
         self.node.catalog.last_published() > plan.catalog.version.0 && self.sees_newest()
     }
@@ -83,7 +89,16 @@ impl Session {
                 self.require_tables(plan);
                 return Ok(prepared);
             }
-            prepared = Arc::new(self.plan_again(&prepared)?);
+            let fresh = self.plan_again(&prepared);
+            if self.txn.unlocked_plan == Some(Arc::as_ptr(plan).addr()) {
+                self.txn.is_plan_outdated = fresh.is_err();
+                self.txn.unlocked_plan = fresh
+                    .as_ref()
+                    .ok()
+                    .and_then(|fresh| fresh.plan.as_ref())
+                    .map(|plan| Arc::as_ptr(plan).addr());
+            }
+            prepared = Arc::new(fresh?);
         }
     }
 

@@ -38,6 +38,8 @@ pub struct SessionTxn {
     pub(super) has_queried: bool,
     /// The address of the plan that was analysed last, if it needed no table locks then.
     pub(super) unlocked_plan: Option<usize>,
+    /// That plan could not be made again with the same columns and parameters.
+    pub(super) is_plan_outdated: bool,
     /// How often its reads were checked ahead of the commit.
     pub(super) read_checks: u8,
     /// The AS OF SYSTEM TIME of the query that has begun it.
@@ -59,6 +61,7 @@ impl Default for SessionTxn {
             start: 0,
             has_queried: false,
             unlocked_plan: None,
+            is_plan_outdated: false,
             read_checks: 0,
             moment: None,
             unsealed: None,

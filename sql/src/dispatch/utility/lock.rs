@@ -31,7 +31,7 @@ pub(crate) async fn lock_tables(lock: &LockTable, sees_newest: bool, cx: &mut Ex
             for table in &missing {
                 let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
                 lock_relation(cx, &table.name, object, lock.mode, wait).await?;
-                cx.txn.note_lock(table.oid, TableMode::AccessShare);
+                cx.txn.note_lock(cx.node, table.oid, TableMode::AccessShare);
             }
         }
     }

@@ -10,6 +10,7 @@ use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::ir::{LockWait, RowLock};
 use crate::plan::{Plan, TableRead};
+use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::words::LockStrength;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
@@ -108,7 +109,7 @@ pub(crate) async fn lock_relation(
             if let LockObject::Table { table, .. } = object
                 && mode <= TableMode::RowExclusive
             {
-                cx.txn.note_lock(Oid(table), mode);
+                cx.txn.note_lock(cx.node, Oid(table), mode);
             }
             await_definition(cx, object).await
         }
@@ -208,6 +209,56 @@ pub(crate) async fn take(
     Ok(newest.map_or(Taken::Gone, |row| Taken::Changed(key, row)))
 }
 
+/// `take` for the locking clause of a query.
+pub(crate) async fn take_selected(
+    cx: &mut ExecContext<'_>,
+    codec: &TableCodec,
+    key: &Key,
+    lock: &RowLock,
+) -> Result<Taken> {
+    let (wait, since) = (policy(lock.wait, cx.info), cx.txn.open(cx.node).statement_ts());
+    match take(cx, &codec.table.name, key, since, lock.strength, wait).await? {
+        // Only KEY SHARE gets here. The query goes on with the version of its snapshot.
+        Taken::Changed(now, row) if cx.txn.options().isolation.keeps_snapshot() => {
+            match cx.txn.view(cx.node).get(key).await.map_err(txn_error)? {
+                Some(seen)
+                    if now == *key
+                        && unique_values(cx, codec, key, &seen)? == unique_values(cx, codec, key, &row)? =>
+                {
+                    Ok(Taken::Same)
+                }
+                _ => Err(txn_error(txn::Error::WriteConflict { key: now })),
+            }
+        }
+        taken => Ok(taken),
+    }
+}
+
+/// The columns of a row that a foreign key could refer to, encoded.
+fn unique_values(cx: &ExecContext<'_>, codec: &TableCodec, key: &Key, row: &[u8]) -> Result<Vec<u8>> {
+    let indexes = cx.txn.catalog().snapshot().indexes_of(codec.table.oid);
+    let columns =
+        indexes.filter(|index| index.unique && index.predicate.is_none()).flat_map(|index| &index.columns);
+    let numbers: Vec<i16> = columns.filter(|it| it.expr.is_none()).map(|it| it.column).collect();
+    let wanted: Vec<usize> =
+        codec.live_columns().iter().copied().filter(|at| numbers.contains(&(*at as i16 + 1))).collect();
+    let (mut values, mut encoded) = (vec![Datum::Null; codec.width()], vec![]);
+    codec.decode(key, row, &wanted, &mut values)?;
+    codec.encode_row(&values, &mut encoded)?;
+    Ok(encoded)
+}
+
+/// Locks the row of a relation in `pg_class`, which is its descriptor. `false`: it is dropped, or left to who holds it.
+pub(crate) async fn take_definition(cx: &mut ExecContext<'_>, relation: Oid, lock: &RowLock) -> Result<bool> {
+    // The built-in ones have no descriptor, and never change.
+    if cx.txn.catalog().snapshot().get(relation).is_none() {
+        return Ok(true);
+    }
+    let (key, wait) = (descriptor_key(cx.info.database, relation).into(), policy(lock.wait, cx.info));
+    let locked = lock_row(cx, "pg_class", &key, lock.strength.into(), wait, Known::Nothing).await?;
+    Ok(!locked.skipped && (locked.newest.is_some() || !locked.changed_since_snapshot))
+}
+
 /// Locks a row that a read has found; `values` become those of its newest version. Answers its key; `None`: the row is
 /// left out.
 pub(crate) async fn take_found(
@@ -218,8 +269,7 @@ pub(crate) async fn take_found(
     eval: &EvalContext<'_>,
     values: &mut [Datum],
 ) -> Result<Option<Key>> {
-    let (wait, since) = (policy(lock.wait, cx.info), cx.txn.open(cx.node).statement_ts());
-    match take(cx, &read.codec.table.name, &key, since, lock.strength, wait).await? {
+    match take_selected(cx, &read.codec, &key, lock).await? {
         Taken::Same => Ok(Some(key)),
         Taken::Gone => Ok(None),
         Taken::Changed(key, row) => {

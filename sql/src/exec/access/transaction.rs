@@ -45,8 +45,8 @@ pub struct TxnHandle {
     pinned: SmallVec<[(Oid, Ts); 4]>,
     /// When constraints are checked, and what waits for the end.
     pub constraints: ConstraintState,
-    /// Tables that statements have locked, and how strongly.
-    locked: SmallVec<[(Oid, TableMode); 4]>,
+    /// Tables that statements have locked, how strongly, and the newest version of the catalog when they got the lock.
+    locked: SmallVec<[(Oid, TableMode, Ts); 4]>,
     /// Whether the body that runs may end the transaction.
     pub may_end: MayEnd,
     /// Counts the transactions that bodies have ended.
@@ -283,7 +283,7 @@ impl TxnHandle {
             }
             let granted = self.begin(node).try_lock_table(table.object(), table.mode);
             if granted {
-                self.locked.push((table.table, table.mode));
+                self.locked.push((table.table, table.mode, Ts(node.catalog.last_published())));
             }
             granted
         })
@@ -291,18 +291,21 @@ impl TxnHandle {
 
     /// The modes of statements contain each other.
     fn has_locked(&self, table: Oid, mode: TableMode) -> bool {
-        self.locked.iter().any(|(locked, held)| *locked == table && *held >= mode)
+        self.locked.iter().any(|(locked, held, _)| *locked == table && *held >= mode)
     }
 
-    /// Whether a statement has taken ROW EXCLUSIVE on the table.
-    pub(crate) fn is_locked_for_writing(&self, table: Oid) -> bool {
-        self.has_locked(table, TableMode::RowExclusive)
+    /// If a statement has taken ROW EXCLUSIVE on the table: a version of the catalog that has all the changes of the table
+    /// that concern writers. They are published before their locks are released.
+    pub(crate) fn locked_for_writing_at(&self, table: Oid) -> Option<Ts> {
+        let found =
+            self.locked.iter().find(|(locked, mode, _)| (*locked, *mode) == (table, TableMode::RowExclusive));
+        found.map(|(.., version)| *version)
     }
 
     /// The transaction has got a lock that contains `mode`, one of the three that statements take.
-    pub fn note_lock(&mut self, table: Oid, mode: TableMode) {
+    pub fn note_lock(&mut self, node: &SqlNode, table: Oid, mode: TableMode) {
         if !self.has_locked(table, mode) {
-            self.locked.push((table, mode));
+            self.locked.push((table, mode, Ts(node.catalog.last_published())));
         }
     }
 
@@ -319,7 +322,7 @@ impl TxnHandle {
     /// Whether statements have used a table of some kind.
     pub fn has_used(&self, is_one: impl Fn(Oid) -> bool) -> bool {
         let pinned = self.pinned.iter().map(|(table, _)| *table);
-        pinned.chain(self.locked.iter().map(|(table, _)| *table)).any(is_one)
+        pinned.chain(self.locked.iter().map(|(table, ..)| *table)).any(is_one)
     }
 
     pub fn catalog(&self) -> &TxnCatalog {
@@ -334,8 +337,11 @@ impl TxnHandle {
     /// or a copy that was being filled has become the table.
     pub fn would_lose_rows(&self, newer: &CatalogSnapshot) -> bool {
         let known = self.catalog.shared();
-        let read =
-            self.locked.iter().filter(|(_, mode)| *mode == TableMode::AccessShare).map(|(table, _)| *table);
+        let read = self
+            .locked
+            .iter()
+            .filter(|(_, mode, _)| *mode == TableMode::AccessShare)
+            .map(|(table, ..)| *table);
         read.chain(known.with_successors())
             .filter_map(|table| known.table(table).zip(newer.table(table)))
             .any(|(old, new)| old.storage_id != new.storage_id)

@@ -2,7 +2,7 @@
 //! the user's functions are requests to it, served one after the other.
 
 use crate::exec::access::ExecContext;
-use crate::exec::access::lock::{Taken, lock_tables, policy, take};
+use crate::exec::access::lock::{Taken, lock_tables, take_definition, take_selected};
 use crate::exec::access::sequence::store_set;
 use crate::ir::RowLock;
 use crate::kernels::set::Rows as Values;
@@ -36,6 +36,8 @@ pub(super) struct SessionRequests {
 
 /// What only the driver can do.
 pub(super) enum Request {
+    /// Locks the row of a relation in `pg_class`; `false`: the row is left out.
+    Definition { relation: Oid, lock: RowLock, answer: oneshot::Sender<Result<bool>> },
     /// Locks one row.
     Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, answer: oneshot::Sender<Result<Taken>> },
     /// Runs a function's body.
@@ -93,10 +95,11 @@ impl Request {
     pub(super) async fn serve(self, cx: &mut ExecContext<'_>) {
         // Nobody waits any more when the query has ended.
         match self {
+            Request::Definition { relation, lock, answer } => {
+                let _ = answer.send(take_definition(cx, relation, &lock).await);
+            }
             Request::Lock { table, key, lock, answer } => {
-                let wait = policy(lock.wait, cx.info);
-                let since = cx.txn.open(cx.node).statement_ts();
-                let taken = take(cx, &table.table.name, &key, since, lock.strength, wait).await;
+                let taken = take_selected(cx, &table, &key, &lock).await;
                 let _ = answer.send(taken);
             }
             Request::Settle { answer } => {

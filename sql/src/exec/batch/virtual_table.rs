@@ -2,13 +2,16 @@
 
 use super::env::QueryEnv;
 use super::leaf::BatchBuilder;
+use super::requests::Request;
 use crate::catalog::builtin::Row;
 use crate::exec::access::CatalogSource;
+use crate::ir::RowLock;
 use crate::pgcatalog::{CatalogRows, KeyValues};
 use crate::plan::CatalogRead;
 use crate::types::Datum;
 use crate::{Oid, Result};
 use datafusion::arrow::array::RecordBatch;
+use rustc_hash::FxHashSet;
 use std::fmt;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
@@ -18,6 +21,8 @@ pub(super) struct VirtualRead {
     pub(super) read: CatalogRead,
     /// Numbers of the columns that go on; system columns among them.
     pub(super) columns: Vec<i16>,
+    /// Only of `pg_class`, whose first column is the OID.
+    pub(super) lock: Option<RowLock>,
     /// All rows, computed once however often the query asks for them.
     pub(super) all: OnceCell<Arc<CatalogRows>>,
 }
@@ -40,7 +45,23 @@ impl VirtualRead {
         let keys = self.read.values(&env.eval(params))?;
         let rows = self.rows(&keys, env).await?;
         let tableoid = Datum::Oid(self.read.relation);
+        let mut left_out = FxHashSet::default();
+        if let Some(lock) = self.lock {
+            let mut found = vec![];
+            self.read.each(&rows, &keys, &env.eval(params), &mut |row| {
+                found.extend(oid_of(row));
+                Ok(())
+            })?;
+            for relation in found {
+                if !env.session.ask(|answer| Request::Definition { relation, lock, answer }).await? {
+                    left_out.insert(relation);
+                }
+            }
+        }
         self.read.each(&rows, &keys, &env.eval(params), &mut |row| {
+            if oid_of(row).is_some_and(|oid| left_out.contains(&oid)) {
+                return Ok(());
+            }
             builder.push(kept.iter().map(|at| value(row, self.columns[*at], &tableoid)))
         })?;
         builder.finish()
@@ -63,6 +84,10 @@ impl VirtualRead {
         }
         Ok(rows)
     }
+}
+
+fn oid_of(row: &Row) -> Option<Oid> {
+    if let Some(Datum::Oid(oid)) = row.first() { Some(*oid) } else { None }
 }
 
 /// A column of a row. Of the system columns only `tableoid` differs between rows: what stands in the

@@ -29,15 +29,16 @@ pub(super) async fn pin_table(
         Some(newest) => newest,
         None => {
             let key = Key::from(descriptor_key(table.database, table.oid));
-            let is_locked = cx.txn.is_locked_for_writing(table.oid);
+            let locked_at = cx.txn.locked_for_writing_at(table.oid);
             let txn = cx.txn.open(cx.node);
             let source = txn.latest(&key).await.map_err(txn_error)?.source;
             let LatestSource::Committed(newest) = source else { return Ok(()) };
-            match is_locked {
+            match locked_at {
                 // The lock lets only those changes pass that do not concern writers, such as VALIDATE CONSTRAINT.
-                true => txn.require_alive(key),
-                false => txn.require(key, newest),
+                Some(_) => txn.require_alive(key),
+                None => txn.require(key, newest),
             }
+            let newest = locked_at.map_or(newest, |locked_at| locked_at.min(newest));
             refuse_other_indexes(catalog, table, cx)?;
             cx.txn.pin(table.oid, newest);
             newest
