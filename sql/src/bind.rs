@@ -5,7 +5,7 @@
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
-//! - `mention`: the places of literals and of names in definitions.
+//! - `mention`: the places of literals and of names in definitions; `bindings`: what those names are bound to.
 //! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
 //!   `language`: the order of texts.
@@ -21,6 +21,7 @@ mod aggregate;
 mod allowed;
 mod ancestor;
 mod assign;
+mod bindings;
 pub(crate) mod body;
 mod call;
 mod coerce;
@@ -77,16 +78,16 @@ pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
 pub(crate) use procedure::bind_call;
 pub(crate) use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
-pub(crate) use security::{bind_policy, names_in_policy, refuse_silence};
+pub(crate) use security::{bind_policy, bind_policy_shown, names_in_policy, refuse_silence};
 pub use stored::{bind_stored, bind_stored_again};
-pub(crate) use stored::{bind_unread, bind_view_shown};
+pub(crate) use stored::{bind_unread, bind_view_shown, bind_view_unread};
 pub(crate) use support::{SupportFunction, aggregate_steps, support_function};
 pub(crate) use updatable::Layer;
 pub(crate) use user_call::{concrete_function, runs_statements};
 pub(crate) use volatility::{changes, may_change};
 pub(crate) use walk::{same as same_expr, same_over};
 
-use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
 use crate::parse::{self, Statement};
@@ -94,7 +95,7 @@ use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use scope::{Clause, Level};
 use sqlparser::ast;
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::sync::Arc;
 use stored::Naming;
 
@@ -355,8 +356,7 @@ fn expr_over<'c>(
 ) -> Result<(Binder<'c>, Expr)> {
     binder.push_level();
     if let Some(table) = table {
-        let descriptor = Arc::new(Descriptor::Table(table.clone()));
-        binder.add_table(&descriptor, table.name.clone(), true)?;
+        binder.add_own_table(table)?;
     }
     let expr = binder.expr_in(Clause::Default, tree)?;
     Ok((binder, expr))
@@ -425,9 +425,9 @@ pub(crate) fn bind_stored_condition(
     neutrally(catalog, Some(table), |cx| bind_condition(cx, text, table, kept))
 }
 
-/// Whether a kept query still means something.
-pub(crate) fn binds_stored(catalog: &CatalogSnapshot, query: &StoredQuery) -> bool {
-    neutrally(catalog, None, |cx| bind_stored_again(cx, query)).is_ok()
+/// A stored query as it is to every session, without policies.
+pub(crate) fn bind_view_neutrally(catalog: &CatalogSnapshot, query: &StoredQuery) -> Result<Query> {
+    neutrally(catalog, None, |cx| bind_view_unread(cx, query))
 }
 
 fn neutrally<T>(
@@ -556,6 +556,8 @@ struct Binder<'a> {
     /// Where the binder is that a recursive reference may not stand.
     working_in: Option<&'static str>,
     names: Naming<'a>,
+    /// Those at the end of `text`, parsed on first use.
+    bindings: OnceCell<Bindings>,
     /// The tree is for its text alone: calls have the arguments that were written.
     as_written: bool,
     /// The tree is that of a definition and does not run: no policy is a part of it.
@@ -585,6 +587,7 @@ impl<'a> Binder<'a> {
             clause: Clause::Select,
             working_in: None,
             names: Naming::Current,
+            bindings: OnceCell::new(),
             as_written: false,
             is_unread: false,
             role: session.role,

@@ -5,16 +5,19 @@
 //!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
 //! - `rows`: types whose values are rows; `family`: tables below others; `inherited`: what they have from them; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
-//! - `keys`: types that keys can have. `sequences`, `sagas`; `kept_text`: functions in stored expressions.
+//! - `keys`: types that keys can have. `sequences`, `sagas`.
+//! - `expressions`: where expressions are stored; `bindings` and `kept_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
 //!   which are read with the `rights` of now.
 
+mod bindings;
 pub(crate) mod builtin;
 mod collations;
 pub mod descriptor;
+mod expressions;
 mod family;
 pub(crate) mod feature;
 mod history;
@@ -31,10 +34,12 @@ pub(crate) mod sequences;
 pub mod store;
 mod unmigrated;
 
+pub(crate) use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };
 pub use descriptor::*;
+pub(crate) use expressions::ExpressionOwner;
 pub use family::ColumnMap;
 pub use feature::{FEATURES, Feature, Requirements};
 pub(crate) use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};

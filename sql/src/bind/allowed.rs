@@ -27,6 +27,7 @@ impl Binder<'_> {
     /// Where a system column or the whole row of allowed rows is named, makes it one more column of their query.
     pub(super) fn handed_out(&mut self, named: Expr) -> Expr {
         let ExprKind::Column(column @ ColumnRef { column: ..=0, .. }) = named.kind else { return named };
+        let named = self.with_current_fields(named, column);
         let level = self.levels.iter_mut().rev().nth(usize::from(column.levels_up));
         let entry = level.and_then(|level| level.query.ranges.get_mut(column.range.0 as usize));
         let Some(FromEntry { kind: FromKind::Subquery { query, .. }, columns, .. }) = entry else {

@@ -20,7 +20,7 @@ impl Binder<'_> {
             ast::Expr::Nested(inner) | ast::Expr::Collate { expr: inner, .. } => self.suggested(inner),
             ast::Expr::Function(call) => match &call.args {
                 FunctionArguments::Subquery(_) => strong("array"),
-                _ => last_part(&call.name).and_then(|n| strong(&n)),
+                _ => last_part(&call.name).and_then(|n| strong(&self.written_name(&n))),
             },
             ast::Expr::Cast { expr, data_type, .. } => match self.suggested(expr) {
                 Some((name, true)) => strong(&name),

@@ -202,7 +202,11 @@ impl Binder<'_> {
     /// 55000 for a materialized view without rows of its own yet; a new view may still name it.
     fn refuse_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
         let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
-        if !is_empty || matches!(self.names, Naming::Noted(_) | Naming::Shown | Naming::Traced(..)) {
+        if !is_empty
+            || self.as_written
+            || self.is_unread
+            || matches!(self.names, Naming::Noted(_) | Naming::Shown)
+        {
             return Ok(());
         }
         let message = format!("materialized view \"{}\" has not been populated", table.name);
@@ -230,8 +234,13 @@ impl Binder<'_> {
         table: Option<Arc<Descriptor>>,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
-        if let Some(alias) = alias {
-            rename_columns(&mut entry, alias)?;
+        if let Some(mut alias) = alias.filter(|alias| !alias.columns.is_empty()).cloned() {
+            for at in self.dropped_positions(&entry, table.as_deref()).into_iter().rev() {
+                if at < alias.columns.len() {
+                    alias.columns.remove(at);
+                }
+            }
+            rename_columns(&mut entry, &alias)?;
         }
         self.refuse_second(&entry.alias)?;
         Ok(FromItem::Range(self.add_range(entry, table)))

@@ -3,6 +3,9 @@
 use super::Binder;
 use super::coerce::place;
 use super::names::Names;
+use super::scope::Clause;
+use super::stored::Naming;
+use crate::catalog::literal_key;
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, Offset};
 use crate::types::scalar::is_reg;
@@ -17,7 +20,7 @@ impl Binder<'_> {
             |text: &str| Ok(Expr::constant(Datum::text(text), TypeRef::of(Oid::UNKNOWN)).with_at(at));
         match value {
             Value::Number(digits, _) => self.number(digits, negative, at),
-            Value::SingleQuotedString(s) => unknown(s),
+            Value::SingleQuotedString(s) | Value::EscapedStringLiteral(s) => unknown(s),
             Value::NationalStringLiteral(s) => {
                 Ok(Expr::constant(Datum::text(s), self.ty(Oid::BPCHAR)).with_at(at))
             }
@@ -88,18 +91,35 @@ impl Binder<'_> {
         }
     }
 
-    /// The role that writes a qualified name needs USAGE on its schema; the users of a stored definition do not. So a stored
-    /// name becomes an OID here. `None`: the name is resolved, or reported as missing, when the statement runs.
+    /// The object that a literal of a definition is bound to. The role that writes a qualified name needs USAGE on its
+    /// schema; the users of the definition do not. `None`: the name is resolved, or reported as missing, when the statement
+    /// runs.
     fn object_named(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
         let names = Names { catalog: self.catalog, session: self.session };
         if !self.is_kept() {
-            return names.require_schema_of(name).map(|()| None);
+            names.require_schema_of(name)?;
         }
-        if self.as_written || names.qualifier(name).is_none() {
+        if matches!(self.names, Naming::Current) || name == "-" || name.bytes().all(|b| b.is_ascii_digit()) {
+            return Ok(None);
+        }
+        let key = literal_key(ty, name);
+        if let Some(oid) = self.stored_type(&key) {
+            return Ok(Some(oid));
+        }
+        let is_recording = matches!(self.names, Naming::Noted(_) | Naming::Traced(..));
+        if !is_recording && !self.as_written && names.qualifier(name).is_none() {
             return Ok(None);
         }
         let unchecked = SessionInfo { role: Oid::NONE, ..self.session.clone() };
-        Ok(Names { session: &unchecked, ..names }.reg_input(ty, name).ok().flatten())
+        let found = Names { session: &unchecked, ..names }.reg_input(ty, name);
+        // A default may name a relation that its own statement has yet to create.
+        let found =
+            if self.is_kept() || self.clause == Clause::Default { found.ok().flatten() } else { found? };
+        // Roles belong to no database, and have other OIDs after a restore.
+        if let Some(oid) = found.filter(|oid| *oid >= Oid::FIRST_USER && ty != Oid::REGROLE) {
+            self.note_type(&key, oid);
+        }
+        Ok(found)
     }
 
     /// A literal as an interval with a modifier: the fields say what a bare number in the text counts.

@@ -1,12 +1,12 @@
 //! Where the text of a definition has literals and names of types and functions, and what they are bound as.
-//! `ddl::respell` writes them anew.
 
+use super::bindings::{ColumnUse, columns_used};
 use super::scope::Clause;
 use super::stored::Naming;
 use super::{Binder, ParamTypes};
-use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
 use crate::info::SessionInfo;
-use crate::ir::Offset;
+use crate::ir::{Bound, Offset, Query, Target};
 use crate::parse::lexer::{end_of, offset_of};
 use crate::parse::{self, Body};
 use crate::types::TypeRef;
@@ -29,7 +29,7 @@ pub(crate) enum TextKind<'a> {
 
 impl<'a> TextKind<'a> {
     /// The table whose columns the text may name.
-    fn table(self) -> Option<&'a TableDescriptor> {
+    pub(crate) fn table(self) -> Option<&'a TableDescriptor> {
         match self {
             TextKind::Value(table, _) => table,
             TextKind::Policy(table, _) | TextKind::Trigger(table) => Some(table),
@@ -46,6 +46,9 @@ pub(crate) struct Mentions {
     pub(crate) types: Vec<(Range<usize>, Oid)>,
     /// Those of the user, by where their names begin.
     pub(crate) functions: Vec<(usize, Oid)>,
+    /// The bindings that the text has, and those that it lacks.
+    pub(crate) bindings: Bindings,
+    pub(crate) columns: Vec<ColumnUse>,
     /// Whether the text binds.
     pub(crate) is_whole: bool,
 }
@@ -54,7 +57,9 @@ pub(crate) struct Mentions {
 pub(crate) fn kept_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
     let path: Vec<Oid> = kind.table().map(|table| table.schema).into_iter().chain([Oid::PUBLIC]).collect();
     // Nothing is run, and no name may be missed for lack of rights.
-    let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..SessionInfo::neutral() };
+    let search_path = path.clone().into();
+    let session =
+        SessionInfo { search_path, role: Oid::BOOTSTRAP_ROLE, superuser: true, ..SessionInfo::neutral() };
     mentions(catalog, &session, &path, text, kind)
 }
 
@@ -67,21 +72,33 @@ pub(crate) fn mentions(
     text: &str,
     kind: TextKind<'_>,
 ) -> Mentions {
-    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<()>| {
+    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Bound>| {
         let mut params = ParamTypes::default();
         let mut binder = Binder::new(catalog, path, session, &mut params, text);
-        binder.names = Naming::Traced(kind, RefCell::default());
+        let bindings = match kind {
+            TextKind::Query(query) => Bindings {
+                objects: query.types.clone(),
+                row_types: query.row_types.clone(),
+                ..Bindings::default()
+            },
+            _ => Bindings::of(text),
+        };
+        binder.names = Naming::Traced(kind, RefCell::new(Mentions { bindings, ..Mentions::default() }));
+        binder.is_unread = true;
+        let bound = bind(&mut binder);
+        let Naming::Traced(_, found) = binder.names else { return Ok(Mentions::default()) };
+        let mut found = found.into_inner();
         // The fault is told to whoever uses the text.
-        let is_whole = bind(&mut binder).is_ok();
-        match binder.names {
-            Naming::Traced(_, found) => Ok(Mentions { is_whole, ..found.into_inner() }),
-            _ => Ok(Mentions::default()),
+        if let Ok(Bound::Query(query)) = bound {
+            found.is_whole = true;
+            found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);
         }
+        Ok(found)
     };
     let found = match kind {
         TextKind::Query(_) => parse::parse(text).and_then(|statements| match statements.first() {
             Some(parse::Statement { body: Body::Bindable(tree), nesting, .. }) => {
-                parse::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree).map(drop)))
+                parse::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
             }
             _ => Ok(Mentions::default()),
         }),
@@ -91,12 +108,13 @@ pub(crate) fn mentions(
 }
 
 impl Binder<'_> {
-    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<()> {
+    /// The expression as the only target of a query.
+    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<Bound> {
         let shared = |table: &TableDescriptor| Arc::new(Descriptor::Table(table.clone()));
         self.push_level();
         match kind {
             TextKind::Value(Some(table), _) | TextKind::Policy(table, _) => {
-                self.add_table(&shared(table), table.name.clone(), true)?;
+                self.add_own_table(table)?;
             }
             TextKind::Trigger(table) => {
                 self.add_table(&shared(table), "old".to_owned(), false)?;
@@ -104,11 +122,11 @@ impl Binder<'_> {
             }
             TextKind::Value(None, _) | TextKind::Query(_) => {}
         }
-        let expr = self.expr_in(Clause::Where, tree)?;
+        let mut expr = self.expr_in(Clause::Where, tree)?;
         if let TextKind::Value(_, Some(want)) = kind {
-            self.assign(expr, want, None)?;
+            expr = self.assign(expr, want, None)?;
         }
-        Ok(())
+        Ok(Bound::Query(Query { targets: vec![Target::of(expr)], ..self.pop_level() }))
     }
 
     pub(super) fn mention_literal(&self, at: Offset, ty: Oid) {

@@ -179,6 +179,15 @@ impl Binder<'_> {
         }
         match bound.ty.oid {
             Oid::POINT if !subscripts.is_empty() => self.coordinate(bound, subscripts),
+            Oid::JSONB | Oid::HSTORE | Oid::NAME if self.as_written && !subscripts.is_empty() => {
+                let call = self.subscript(bound.clone(), subscripts.clone())?;
+                let typed = subscripts.into_iter().map(|subscript| match subscript {
+                    Subscript::Index(key) => Subscript::Index(self.unknown_to_text(key)),
+                    slice => slice,
+                });
+                let kind = ExprKind::Subscript { arg: Box::new(bound), subscripts: typed.collect() };
+                Ok(Expr::new(kind, call.ty).with_at(call.at))
+            }
             _ => self.subscript(bound, subscripts),
         }
     }
@@ -262,7 +271,7 @@ impl Binder<'_> {
                 let level = self.levels.len().checked_sub(1 + usize::from(c.levels_up))?;
                 let entry = self.levels[level].query.ranges.get(c.range.0 as usize)?;
                 let column = |number| ExprKind::Column(ColumnRef { column: number, ..*c });
-                let columns = entry.columns.iter();
+                let columns = entry.columns.iter().filter(|column| !column.name.is_empty());
                 Some(columns.map(|f| (f.name.clone(), Expr::new(column(f.number), f.ty))).collect())
             }
             ExprKind::Row(items) if row.ty.oid == Oid::RECORD => Some(numbered(made_up(items))),
@@ -291,7 +300,7 @@ impl Binder<'_> {
                     _ => Some(numbered(self.out_columns(made))).filter(|fields| !fields.is_empty()),
                 }
             }
-            _ => match self.row_columns(row.ty.oid) {
+            _ => match self.bound_fields(row.ty.oid) {
                 Some(columns) => Some(numbered(columns)),
                 None => Some(numbered(self.out_columns(row))).filter(|f| f.len() > 1),
             },

@@ -4,7 +4,7 @@ use super::Binder;
 use super::NameConflict;
 use super::coerce::place;
 use super::row_key::record_of;
-use crate::catalog::{Descriptor, virtual_named, virtual_table_by_oid};
+use crate::catalog::{Descriptor, SCHEMA_KEY, virtual_named, virtual_table_by_oid};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Offset, Query};
 use crate::oid::derived::row_type;
 use crate::parse::lexer::offset_of;
@@ -405,7 +405,8 @@ impl Binder<'_> {
             _ => None,
         };
         let found = item.table.as_ref().and_then(|table| table.schema()).or(of_range);
-        found.is_some() && self.catalog.schema(schema) == found
+        // In a definition it matched when that was created.
+        found.is_some() && (self.is_kept() || self.catalog.schema(schema) == found)
     }
 
     /// The nearest item of that name: levels up and its place there.
@@ -438,6 +439,9 @@ impl Binder<'_> {
     pub(super) fn schema_named(&self, name: &str) -> Option<Oid> {
         match name {
             "pg_temp" => self.session.temporary_schema(self.catalog),
+            name if self.is_kept() => {
+                self.stored_type(&format!("{SCHEMA_KEY}{name}")).or(self.catalog.schema(name))
+            }
             name => self.catalog.schema(name),
         }
     }

@@ -3,6 +3,7 @@
 //! Who is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a role
 //! writes is checked against them. Owners and superusers are not, unless the table forces it on its owner.
 
+use super::mention::TextKind;
 use super::scope::Clause;
 use super::stored::Naming;
 use super::updatable::target_column;
@@ -21,7 +22,7 @@ use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// Binds a condition of a policy, over its table as range 0, to be checked or shown.
+/// Binds a condition of a policy, over its table as range 0, to be checked.
 pub(crate) fn bind_policy(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -29,6 +30,19 @@ pub(crate) fn bind_policy(
     policy: PolicyCondition<'_>,
 ) -> Result<Expr> {
     condition(catalog, session, None, &[], table, policy)
+}
+
+/// The same, to be shown: its calls stay calls, with the arguments that were written.
+pub(crate) fn bind_policy_shown(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    table: &TableDescriptor,
+    policy: PolicyCondition<'_>,
+) -> Result<Expr> {
+    let (path, mut params) = ([table.schema, Oid::PUBLIC], ParamTypes::default());
+    let binder = Binder::new(catalog, &path, session, &mut params, policy.text);
+    let names = Naming::Traced(TextKind::Policy(table, policy.relations), RefCell::default());
+    over_row(Binder { names, as_written: true, ..binder }, table, policy.text).map(|(_, condition)| condition)
 }
 
 /// What the names in the condition of a new policy mean: relations, and the user's functions by their places.
@@ -72,7 +86,7 @@ fn condition(
 fn over_row<'b>(mut binder: Binder<'b>, table: &TableDescriptor, text: &str) -> Result<(Binder<'b>, Expr)> {
     binder.guarded.push(table.oid);
     binder.push_level();
-    binder.add_table(&Arc::new(Descriptor::Table(table.clone())), table.name.clone(), true)?;
+    binder.add_own_table(table)?;
     let condition = parse::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
     Ok((binder, condition))
 }

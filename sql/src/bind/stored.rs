@@ -1,6 +1,7 @@
 //! Queries that are kept as text: those of views. With the text stands what its names meant when it
 //! was written, so that renaming a table or a column, or adding one, changes nothing in the view.
 
+use super::bindings::columns_used;
 use super::mention::{Mentions, TextKind};
 use super::select::output_columns;
 use super::{BindContext, Binder};
@@ -8,7 +9,7 @@ use crate::catalog::kept_text::KEPT_FUNCTION;
 use crate::catalog::{
     Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
-use crate::ir::{Bound, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromKind, Offset, Query};
+use crate::ir::{Bound, CteBody, FromColumn, FromKind, Offset, Query};
 use crate::parse::{self, Body, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
@@ -66,10 +67,10 @@ fn bind_noted(
         let mut stored = noted.into_inner();
         stored.text = statement.text[statement.range.clone()].to_owned();
         stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
-        let read = columns_read(&query);
+        let read = columns_used(catalog, &query, &mut stored.row_types);
         for relation in &mut stored.relations {
-            let own = read.iter().filter(|(oid, _)| *oid == relation.oid);
-            relation.used = own.map(|(_, column)| *column).collect();
+            let own = read.iter().filter(|used| used.table == relation.oid);
+            relation.used = own.map(|used| used.column).collect();
             relation.used.sort_unstable();
             relation.used.dedup();
         }
@@ -81,6 +82,12 @@ fn bind_noted(
 pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     binder.stored(stored)
+}
+
+/// The same for a query that does not run: no policy is a part of it.
+pub(crate) fn bind_view_unread(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    Binder { is_unread: true, ..binder }.stored(stored)
 }
 
 /// The same, to be shown: calls have the arguments that were written.
@@ -156,28 +163,27 @@ impl<'a> Binder<'a> {
         }
     }
 
-    fn stored_query(&self) -> Option<&'a StoredQuery> {
+    pub(super) fn stored_query(&self) -> Option<&'a StoredQuery> {
         match self.names {
             Naming::Stored(stored) | Naming::Traced(TextKind::Query(stored), _) => Some(stored),
             _ => None,
         }
     }
 
-    fn stored_relation(&self, name: &str) -> Option<&'a StoredRelation> {
-        let relations = match self.names {
+    pub(super) fn stored_relations(&self) -> &'a [StoredRelation] {
+        match self.names {
             Naming::Kept(relations) | Naming::Traced(TextKind::Policy(_, relations), _) => relations,
-            _ => &self.stored_query()?.relations[..],
-        };
-        relations.iter().find(|relation| relation.name == name)
+            _ => self.stored_query().map_or(&[], |query| &query.relations),
+        }
+    }
+
+    fn stored_relation(&self, name: &str) -> Option<&'a StoredRelation> {
+        self.stored_relations().iter().find(|relation| relation.name == name)
     }
 
     /// What a relation's name was written down as.
     pub(super) fn stored_relation_oid(&self, name: &str) -> Option<Oid> {
         self.stored_relation(name).map(|relation| relation.oid)
-    }
-
-    pub(super) fn stored_type(&self, name: &str) -> Option<Oid> {
-        self.stored_query()?.types.iter().find(|(n, _)| n == name).map(|(_, oid)| *oid)
     }
 
     /// Writes down what a relation's name means, where that is asked for.
@@ -239,14 +245,6 @@ impl<'a> Binder<'a> {
             self.note_type(&format!("CAST {}", cast.oid), cast.oid);
         }
     }
-
-    pub(super) fn note_type(&self, name: &str, oid: Oid) {
-        let Naming::Noted(noted) = &self.names else { return };
-        let mut noted = noted.borrow_mut();
-        if !noted.types.iter().any(|(n, _)| n == name) {
-            noted.types.push((name.to_owned(), oid));
-        }
-    }
 }
 
 /// The columns that a relation had then, under their names of then.
@@ -261,26 +259,4 @@ fn renamed(columns: Vec<FromColumn>, as_then: &StoredRelation) -> Vec<FromColumn
 /// 42P01 for a relation that a stored query names and that is gone.
 pub(super) fn gone(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
-}
-
-/// The table columns that a query reads, at all its levels.
-fn columns_read(query: &Query) -> Vec<(Oid, i16)> {
-    // The ranges of the queries around the one in hand, and its own.
-    let mut levels: Vec<&[FromEntry]> = vec![];
-    let mut columns = vec![];
-    query.for_each_query(0, &mut |query, depth| {
-        let depth = usize::from(depth);
-        levels.truncate(depth);
-        levels.push(&query.ranges);
-        let mut note = |e: &Expr| {
-            let ExprKind::Column(c) = &e.kind else { return };
-            let level = depth.checked_sub(usize::from(c.levels_up)).and_then(|level| levels.get(level));
-            let entry = level.and_then(|ranges| ranges.get(c.range.0 as usize));
-            if let Some(FromKind::Table(table) | FromKind::Family(table)) = entry.map(|entry| &entry.kind) {
-                columns.push((table.oid(), c.column));
-            }
-        };
-        query.for_each_expr(&mut |e| e.walk(&mut note));
-    });
-    columns
 }

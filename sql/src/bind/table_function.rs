@@ -39,12 +39,12 @@ impl Binder<'_> {
                 None => self.defined_columns(alias)?,
             };
             let called = call.name.0.last().and_then(|p| p.as_ident());
-            let called = called.map(|i| i.value.clone()).unwrap_or_default();
+            let called = called.map(|i| self.written_name(&i.value)).unwrap_or_default();
             let shown = named.filter(|_| !several).map_or(called, |a| a.name.value.clone());
             let bound = self.expr_in(Clause::From, &ast::Expr::Function(call))?;
             functions.push(self.table_function(bound, &shown, defined)?);
         }
-        let own = own.filter(|i| mark_of(i).is_none()).map(|i| i.value.clone());
+        let own = own.filter(|i| mark_of(i).is_none()).map(|i| self.written_name(&i.value));
         let shown = named.map_or_else(|| own.unwrap_or_default(), |a| a.name.value.clone());
         let mut columns: Vec<(String, TypeRef)> =
             functions.iter().flat_map(|f| f.columns.iter().cloned()).collect();
@@ -83,7 +83,7 @@ impl Binder<'_> {
             let message = "a column definition list is only allowed for functions returning \"record\"";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), call.at));
         }
-        if let Some(columns) = self.row_columns(call.ty.oid) {
+        if let Some(columns) = self.bound_fields(call.ty.oid) {
             return Ok(TableFunction { call, columns, spread: true });
         }
         let name = match outs.first() {

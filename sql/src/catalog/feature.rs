@@ -7,7 +7,7 @@
 
 use super::keys::has_nested_key;
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
-use super::{CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use super::{Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::registry::RangeRow;
 use crate::types::TypeRef;
@@ -167,6 +167,11 @@ pub const FEATURES: &[Feature] = &[
         name: "btree-tables",
         is_in: |object, _| table_of(object).is_some_and(|table| table.method() == TableMethod::Btree),
     },
+    Feature {
+        // The old name would be looked up, and find another object or none.
+        name: "renamed-objects-in-expressions",
+        is_in: |object, _| object.any_expression(|text| Bindings::of(text).renamed),
+    },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,
     PREPARED_SERIALIZABLE,
@@ -313,6 +318,8 @@ mod tests {
             fields::<Domain>(),
             fields::<MaterializedView>(),
             fields::<StoredQuery>(),
+            fields::<StoredRowType>(),
+            fields::<Bindings>(),
             fields::<StoredRelation>(),
             fields::<TypeRef>(),
         ];

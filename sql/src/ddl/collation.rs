@@ -1,7 +1,7 @@
 //! CREATE and ALTER COLLATION.
 
 use super::names::{self, display, fold, new_schema, parts};
-use super::{change, dependency, owner};
+use super::{change, owner};
 use crate::bind::no_collation;
 use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
 use crate::exec::access::ExecContext;
@@ -136,11 +136,6 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
             return Ok(());
         }
         _ => return Err(SqlError::new(SqlState::SYNTAX_ERROR, "a collation has no parts to rename")),
-    }
-    if dependency::is_named_in_expressions(cx.txn.catalog().snapshot(), collation.oid) {
-        return Err(SqlError::not_built(
-            "renaming a collation that an expression of a table or domain names",
-        ));
     }
     change::replace(cx, Descriptor::Collation(collation)).await
 }

@@ -1,8 +1,9 @@
 //! CREATE TYPE AS (…), what ALTER TYPE does to its attributes, and who holds values of a row type.
 
 use super::binding::{self, usable_type};
+use super::dependency::Object;
 use super::names::{self, fold};
-use super::{alter, change, owner, rename, temporary, typed};
+use super::{alter, change, owner, rename, retype, temporary, typed};
 use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
 use crate::exec::access::ExecContext;
 use crate::oid::derived::row_type;
@@ -136,10 +137,11 @@ pub(super) async fn change(
                 }
                 ty.columns.push(new);
             }
-            AlterAction::DropColumn { name, if_exists, .. } => match attribute(&mut ty, &fold(name)) {
+            AlterAction::DropColumn { name, if_exists, cascade } => match attribute(&mut ty, &fold(name)) {
                 Ok(column) => {
-                    refuse_sorted(cx.txn.catalog().snapshot(), oid)?;
-                    column.drop_in_place();
+                    let attribute = [Object::Column(oid, column.number)];
+                    Box::pin(super::drop::with_dependents(&attribute, *cascade || !only, cx)).await?;
+                    continue;
                 }
                 Err(error) => {
                     names::missing(error, *if_exists, cx)?;
@@ -149,10 +151,13 @@ pub(super) async fn change(
             AlterAction::SetType { column, ty: new, collation, .. } => {
                 let new = binding::collated(cx, usable_type(cx, new)?, collation.as_ref())?;
                 let name = fold(column);
-                attribute(&mut ty, &name)?.ty = new;
+                let column = attribute(&mut ty, &name)?;
+                column.ty = new;
+                let number = column.number;
                 let catalog = cx.txn.catalog().snapshot();
                 refuse_member(catalog, &name, new, row_type(oid))?;
                 refuse_holders(catalog, "type", &ty.name, oid, "it")?;
+                retype::refuse_readers(cx, oid, number, &name)?;
             }
             _ => {
                 let message = format!("{} is not an enum", ty.name);
@@ -217,7 +222,7 @@ pub(super) fn refuse_row_type(found: &Descriptor) -> Result<()> {
     Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_hint("Use ALTER TABLE instead."))
 }
 
-/// An attribute whose type goes.
+/// Drops an attribute, once its dependents are gone.
 pub(super) async fn drop_attribute(oid: Oid, number: i16, cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(mut ty) = catalog.composite(oid).cloned() else { return Ok(()) };

@@ -125,7 +125,12 @@ pub(super) fn rename_in_texts(cx: &ExecContext<'_>, table: &mut TableDescriptor,
         *text = renamed(text);
     }
     for policy in &mut table.row_security.policies {
-        policy.using.iter_mut().chain(&mut policy.check).for_each(|text| *text = renamed(text));
+        let conditions =
+            [(&mut policy.using, &policy.using_relations), (&mut policy.check, &policy.check_relations)];
+        for (text, relations) in conditions {
+            let Some(text) = text else { continue };
+            *text = StoredText::of_policy(text, relations).renamed(catalog, &before, column, new);
+        }
     }
     for condition in table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()) {
         *condition = StoredText::of_trigger(condition).renamed(catalog, &before, column, new);

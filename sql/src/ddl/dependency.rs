@@ -3,16 +3,17 @@
 //! An object that cannot be without another goes silently with it (a table's indexes); one that uses
 //! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
 //! on some objects, in the order in which it has to go. `keys` looks at keys and triggers, `texts` into kept expressions,
-//! `named` spares searches, `message` tells of it.
+//! `bound` at the bindings of definitions, `named` spares searches, `message` tells of it.
 
+mod bound;
 mod keys;
 mod message;
 mod named;
 mod texts;
 
 use crate::catalog::sagas::SAGA_SCHEMA;
+pub(super) use bound::readers_of_column;
 pub(super) use message::{confirm, describe, kind_word, required_by};
-pub(super) use texts::is_named_in_expressions;
 use texts::{of_call, of_cast, of_collation, of_extension, of_type_name};
 
 use super::partition::is_in_key;
@@ -170,6 +171,14 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
     let mut found = vec![];
     let mut add = |object, bond| found.push((object, bond));
     keys::dependents(catalog, object, &mut add);
+    if let Object::Whole(oid) = object {
+        if named.contains(&oid) {
+            bound::of_object(catalog, oid, &mut add);
+        }
+        if let Some(key) = catalog.index(oid).filter(|index| index.primary && named.contains(&index.table)) {
+            bound::of_primary_key(catalog, key, &mut add);
+        }
+    }
     match object {
         Object::Whole(oid) => match catalog.get(oid).map(|d| &**d) {
             Some(Descriptor::Table(table)) => {
@@ -203,13 +212,10 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 typed.for_each(|table| add(Object::Whole(table.oid), Bond::Use));
             }
             Some(Descriptor::Sequence(_)) => {
-                let text = StoredText::nextval(oid);
-                for table in catalog.objects().filter_map(|object| object.as_table()) {
-                    let users = table
-                        .live_columns()
-                        .filter(|c| c.default.as_ref().is_some_and(|default| default.contains(&*text)));
-                    users.for_each(|c| add(Object::Default(table.oid, c.number), Bond::Use));
+                if named.contains(&oid) {
+                    of_relation(catalog, oid, &mut add);
                 }
+                texts::of_sequence(catalog, oid, &mut add);
             }
             Some(Descriptor::Type(_)) => {
                 of_type(catalog, oid, &mut add);
@@ -314,11 +320,7 @@ fn tables(catalog: &CatalogSnapshot) -> impl Iterator<Item = &TableDescriptor> {
 
 /// Views and materialized views with their queries.
 fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &StoredQuery)> {
-    catalog.objects().filter_map(|d| match &**d {
-        Descriptor::View(view) => Some((view.oid, &view.query)),
-        Descriptor::Table(table) => table.materialized.as_ref().map(|m| (table.oid, &m.query)),
-        _ => None,
-    })
+    catalog.objects().filter_map(|object| Some((object.oid(), object.stored_query()?)))
 }
 
 fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
@@ -389,11 +391,6 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)
             _ => {}
         }
     }
-    for (view, query) in stored_queries(catalog) {
-        if query.types.iter().any(|(_, oid)| uses(*oid)) {
-            add(Object::Whole(view), Bond::Use);
-        }
-    }
 }
 
 /// The indexes that an operator class sorts.
@@ -436,6 +433,10 @@ fn of_column(
     named: &FxHashSet<Oid>,
     add: &mut dyn FnMut(Object, Bond),
 ) {
+    if named.contains(&table) {
+        owned_sequences(catalog, table, Some(number), add);
+        readers_of_column(catalog, table, number).into_iter().for_each(|reader| add(reader, Bond::Use));
+    }
     let Some(descriptor) = catalog.table(table) else { return };
     if descriptor.column(number).is_some_and(|column| column.default.is_some()) {
         add(Object::Default(table, number), Bond::Part);
@@ -471,25 +472,10 @@ fn of_column(
             add(Object::Trigger(table, trigger.oid), Bond::Use);
         }
     }
-    for policy in &descriptor.row_security.policies {
-        let mut texts = policy.using.iter().chain(&policy.check);
-        if texts.any(|text| StoredText::new(text).reads(catalog, descriptor, number)) {
-            add(Object::Policy(table, policy.oid), Bond::Use);
-        }
-    }
     for statistics in &descriptor.statistics {
         let reads = |text: &String| StoredText::new(text).reads(catalog, descriptor, number);
         if statistics.columns.contains(&number) || statistics.expressions.iter().any(reads) {
             add(Object::Statistics(table, statistics.oid), Bond::Part);
-        }
-    }
-    if !named.contains(&table) {
-        return;
-    }
-    owned_sequences(catalog, table, Some(number), add);
-    for (view, query) in stored_queries(catalog) {
-        if query.relations.iter().any(|r| r.oid == table && r.used.contains(&number)) {
-            add(Object::Whole(view), Bond::Use);
         }
     }
 }

@@ -3,12 +3,12 @@
 use super::column::{Definition, sequence_of};
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
-use super::stored::for_heirs;
+use super::stored::{for_heirs, spelling};
 use super::unique_key::primary_key;
 use super::{change, statistics};
 use crate::bind::Names;
 use crate::catalog::{
-    Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
+    Bindings, Column, ColumnHints, Descriptor, ExtendedStatistics, IndexColumn, IndexDescriptor, IndexState,
     SequenceDescriptor,
 };
 use crate::exec::access::ExecContext;
@@ -63,9 +63,12 @@ pub(super) async fn columns(
     }
     let Descriptor::Table(table) = &*source else { return Ok(None) };
     for check in table.checks.iter().filter(|_| parts.contains(&LikePart::Constraints)) {
+        let text = for_heirs(cx, table, &check.expr)?;
+        // The copy is bound by its names: it needs those of today.
+        let text = if Bindings::of(&text).is_empty() { text } else { spelling(cx, table, &text) };
         definition.constraints.push(TableConstraint::Check(CheckConstraint {
             name: Some(Ident::with_quote('"', &check.name)),
-            expr: Box::new(crate::parse::expression(&for_heirs(cx, table, &check.expr)?)?),
+            expr: Box::new(crate::parse::expression(&text)?),
             no_inherit: check.no_inherit,
             enforced: None,
         }));

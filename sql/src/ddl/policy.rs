@@ -5,7 +5,7 @@ use super::names::{self, find, fold, no_relation, table};
 use super::respell::with_fixed_meaning;
 use super::stored::named_by_oid;
 use super::{change, index, role};
-use crate::bind::{TextKind, bind_policy, names_in_policy};
+use crate::bind::{TextKind, bind_policy_shown, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::parse::access::RoleName;
@@ -77,7 +77,8 @@ fn apply(
     }
     let catalog = cx.txn.catalog().snapshot();
     for condition in policy.using().into_iter().chain(policy.check()) {
-        bind_policy(catalog, cx.info, table, condition)?;
+        // Not the bodies of its functions: a restore may have yet to create what they read.
+        bind_policy_shown(catalog, cx.info, table, condition)?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! New names. What uses an object knows it by OID or column number; only the expressions that a table
-//! keeps as text name its columns, and they are written anew. What they name otherwise keeps its name.
+//! keeps as text name its columns, and they are written anew. Their other names have bindings.
 
 use super::family::{self, Gift, refused};
 use super::stored::StoredText;
@@ -57,12 +57,7 @@ pub(super) async fn relation(oid: Oid, name: String, cx: &mut ExecContext<'_>) -
         }
         _ => return Err(SqlError::internal("not a relation")),
     }
-    if !matches!(descriptor, Descriptor::Table(_) | Descriptor::View(_)) {
-        return change::replace(cx, descriptor).await;
-    }
-    let before = unbound(cx);
-    change::replace(cx, descriptor).await?;
-    refuse_loss(before, cx)
+    change::replace(cx, descriptor).await
 }
 
 pub(super) async fn column(

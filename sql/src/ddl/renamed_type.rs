@@ -1,22 +1,28 @@
-//! Texts of definitions follow a new name of a type, of its schema or of an enum's label. They are bound in the catalog
-//! as it was, and what meant the renamed thing there is written anew.
+//! What a rename does to definitions. Those that name the object are bound in the catalog as it was: they get the bindings
+//! that they lack because an older build stored them, and a mark that keeps such builds from reading them. An enum's label is
+//! a part of values: literals and partition bounds get the new one.
 
-use super::respell::{Edits, full_name};
-use crate::bind::{TextKind, mentions};
+use super::respell::{Edits, attach};
+use crate::bind::{Mentions, TextKind, mentions};
 use crate::catalog::store::encode;
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, Partition, PartitionBound, RangeEdge, StoredQuery, TableDescriptor,
-    TypeDefinition, TypeDescriptor, domain_row,
+    CatalogSnapshot, Column, Descriptor, Partition, PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery,
+    TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
 use crate::info::SessionInfo;
+use crate::parse::lexer::tokens;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};
+use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
 /// What gets another name.
 pub(super) enum Renamed {
-    /// One type, or those of a schema.
-    Types,
+    /// An object, or one of its columns. `name` is the old one.
+    Object {
+        oid: Oid,
+        name: String,
+    },
     Label {
         oid: Oid,
         to: String,
@@ -25,10 +31,13 @@ pub(super) enum Renamed {
 
 impl Renamed {
     pub(super) fn between(old: &Descriptor, new: &Descriptor) -> Option<Renamed> {
-        if matches!(old, Descriptor::Type(_) | Descriptor::Composite(_) | Descriptor::Schema(_))
-            && (old.schema(), old.name()) != (new.schema(), new.name())
-        {
-            return Some(Renamed::Types);
+        let object = |name: &str| Some(Renamed::Object { oid: old.oid(), name: name.to_owned() });
+        if (old.schema(), old.name()) != (new.schema(), new.name()) {
+            return object(old.name());
+        }
+        let mut columns = attributes(old).iter().zip(attributes(new));
+        if let Some((old, _)) = columns.find(|(old, new)| old.name != new.name && !new.dropped) {
+            return object(&old.name);
         }
         let (Descriptor::Type(old), Descriptor::Type(new)) = (old, new) else { return None };
         let (old, new) = (old.enum_labels()?, new.enum_labels()?);
@@ -46,9 +55,9 @@ impl Renamed {
     ) -> Result<Vec<Descriptor>> {
         // Nothing is run, and no text may be missed for lack of rights.
         let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..session.clone() };
-        let renaming = Renaming { what: self, before, after, session };
+        let renaming = Renaming { what: self, before, session };
         let mut changed = vec![];
-        for old in after.objects() {
+        for old in after.objects().filter(|object| renaming.may_concern(object)) {
             let mut new = Descriptor::clone(old);
             renaming.object(&mut new);
             if encode(old)? != encode(&new)? {
@@ -60,14 +69,36 @@ impl Renamed {
     }
 }
 
+/// The columns of a relation. None of a partition: a rename would search the catalog once for each.
+fn attributes(object: &Descriptor) -> &[Column] {
+    match object {
+        Descriptor::Table(table) if table.partition.is_none() => &table.columns,
+        Descriptor::View(view) => &view.columns,
+        Descriptor::Composite(ty) => &ty.columns,
+        _ => &[],
+    }
+}
+
 struct Renaming<'c> {
     what: Renamed,
     before: &'c CatalogSnapshot,
-    after: &'c CatalogSnapshot,
     session: SessionInfo,
 }
 
 impl Renaming<'_> {
+    /// Spares binding most texts.
+    fn may_name(&self, text: &str) -> bool {
+        let Renamed::Object { name, .. } = &self.what else { return true };
+        let text = text.to_ascii_lowercase();
+        name.to_ascii_lowercase().split(['"', '\'']).all(|part| text.contains(part))
+    }
+
+    fn may_concern(&self, object: &Descriptor) -> bool {
+        matches!(self.what, Renamed::Label { .. })
+            || object.any_expression(|text| self.may_name(text))
+            || object.stored_query().is_some_and(|query| self.may_name(&query.text))
+    }
+
     fn object(&self, object: &mut Descriptor) {
         let home = self.before.get(object.oid()).and_then(|old| old.schema()).unwrap_or(Oid::PUBLIC);
         match object {
@@ -147,19 +178,50 @@ impl Renaming<'_> {
         }
     }
 
-    /// A query knows its types by OID.
     fn query(&self, query: &mut StoredQuery, home: Oid) {
-        if matches!(self.what, Renamed::Label { .. }) {
-            self.edits(&query.text, home, TextKind::Query(query)).apply_to_query(query);
+        let found = self.mentions(&query.text, home, TextKind::Query(query));
+        match self.what {
+            Renamed::Label { .. } => self.new_labels(&query.text, &found).apply_to_query(query),
+            Renamed::Object { oid, .. } if self.refers_to(&found, oid) => {
+                (query.types, query.row_types) = (found.bindings.objects, found.bindings.row_types);
+            }
+            Renamed::Object { .. } => {}
         }
     }
 
     fn texts<'t>(&self, texts: impl IntoIterator<Item = &'t mut String>, home: Oid, kind: TextKind<'_>) {
-        texts.into_iter().for_each(|text| self.edits(text, home, kind).apply(text));
+        for text in texts.into_iter().filter(|text| self.may_name(text)) {
+            let mut found = self.mentions(text, home, kind);
+            let Renamed::Object { oid, name } = &self.what else {
+                self.new_labels(text, &found).apply(text);
+                continue;
+            };
+            let own = kind.table().filter(|table| table.oid == *oid && table.name == *name);
+            let names_own_table = found.is_whole && own.is_some() && has_word(text, name);
+            if names_own_table {
+                found.bindings.table.get_or_insert_with(|| name.clone());
+            }
+            if names_own_table || self.refers_to(&found, *oid) {
+                found.bindings.renamed = true;
+                attach(found.bindings, text);
+            }
+        }
+    }
+
+    /// Whether a text is bound to an object, or to one in that schema.
+    fn refers_to(&self, found: &Mentions, renamed: Oid) -> bool {
+        let schema =
+            |oid| self.before.get(oid).and_then(|it| it.schema()).or(self.before.schema_by_extension(oid));
+        let mut objects = found.bindings.oids().map(|oid| self.before.defining_object(oid));
+        found.is_whole && objects.any(|oid| oid == renamed || schema(oid) == Some(renamed))
+    }
+
+    fn new_labels(&self, text: &str, found: &Mentions) -> Edits {
+        Edits::of_literals(text, found, |ty, old| self.relabelled(ty, old))
     }
 
     /// `home`: the schema of the object that keeps the text.
-    fn edits(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Edits {
+    fn mentions(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Mentions {
         // Older builds kept a name without its schema. In a default it most likely means its column's type.
         let of_column = match kind {
             TextKind::Value(_, Some(ty)) => self.before.type_by_oid(ty.oid).map(|ty| ty.schema),
@@ -167,14 +229,15 @@ impl Renaming<'_> {
         };
         let mut path: Vec<Oid> = of_column.into_iter().chain([home, Oid::PUBLIC]).collect();
         path.extend_from_slice(&self.session.search_path);
-        let found = mentions(self.before, &self.session, &path, text, kind);
-        match self.what {
-            Renamed::Label { .. } => Edits::of_literals(text, &found, |ty, old| self.relabelled(ty, old)),
-            Renamed::Types => Edits::new(found.types.into_iter().filter_map(|(place, ty)| {
-                let new = full_name(self.after, ty)?;
-                (new != full_name(self.before, ty)?).then_some((place, new))
-            })),
+        let session = SessionInfo { search_path: path.into(), ..self.session.clone() };
+        let mut found = mentions(self.before, &session, &session.search_path, text, kind);
+        if let Renamed::Object { oid, name } = &self.what
+            && self.before.extensions().any(|extension| extension.schema == *oid)
+            && has_word(text, name)
+        {
+            found.bindings.objects.push((format!("{SCHEMA_KEY}{name}"), *oid));
         }
+        found
     }
 
     fn value(&self, ty: TypeRef, text: &mut String) {
@@ -190,6 +253,11 @@ impl Renaming<'_> {
         let mut value = io.input(TypeRef::of(ty), text).ok()?;
         (relabel(&mut value, *oid, to) > 0).then(|| io.to_text(ty, &value))?
     }
+}
+
+fn has_word(text: &str, name: &str) -> bool {
+    tokens(text)
+        .is_ok_and(|all| all.iter().any(|it| matches!(&it.token, Token::Word(word) if word.value == name)))
 }
 
 /// Gives a label another text; how often the value has it.

@@ -1,9 +1,9 @@
-//! Other spellings in the text of a definition, so that it goes on meaning what it meant. Here its dates, times and types are
-//! made the same to every session; `renamed_type` makes it follow new names.
+//! Fixes the meaning of a new definition: its names get bindings, and its dates and times a spelling that is the same to
+//! every session.
 
 use crate::Oid;
-use crate::bind::{Mentions, TextKind, mentions};
-use crate::catalog::{CatalogSnapshot, Descriptor, StoredQuery, schema_name};
+use crate::bind::{Mentions, Names, TextKind, mentions};
+use crate::catalog::{Bindings, CatalogSnapshot, StoredQuery, literal_key, schema_name};
 use crate::exec::access::ExecContext;
 use crate::parse::lexer::{end_of, offset_of, tokens};
 use crate::quote::{quote_identifier, quote_literal};
@@ -59,13 +59,25 @@ impl Edits {
     }
 }
 
-/// An expression whose dates, times and types depend neither on a session's settings nor on the moment.
+/// An expression whose dates, times and names depend neither on a session's settings nor on the moment.
 pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
     let catalog = cx.txn.catalog().snapshot();
     let found = mentions(catalog, cx.info, &cx.info.search_path, &text, kind);
     let types = found.types.iter().filter_map(|(place, ty)| Some((place.clone(), kept_name(catalog, *ty)?)));
-    Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types)).apply(&mut text);
+    let edits = Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types));
+    edits.apply(&mut text);
+    let found = match edits.0.is_empty() {
+        true => found,
+        false => mentions(catalog, cx.info, &cx.info.search_path, &text, kind),
+    };
+    attach(found.bindings, &mut text);
     text
+}
+
+/// Gives an expression its bindings, but none to a schema: RESTORE TABLE takes every schema for that of the table.
+pub(super) fn attach(mut bindings: Bindings, text: &mut String) {
+    bindings.objects.retain(|(key, _)| !key.starts_with(&literal_key(Oid::REGNAMESPACE, "")));
+    bindings.attach_to(text);
 }
 
 /// The same for the query of a view, which knows its types by OID.
@@ -77,33 +89,31 @@ pub(super) fn fix_times(cx: &ExecContext<'_>, query: &mut StoredQuery) {
     }
 }
 
-/// The name of one of the types whose new names texts follow (`renamed_type`). A temporary schema has none that lasts.
+/// A type's name with its schema, for the builds in a cluster that read no bindings. A temporary schema has no name that
+/// lasts.
 fn kept_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
-    let found = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
-    let is_followed = matches!(&**found, Descriptor::Type(_) | Descriptor::Composite(_));
-    (is_followed && !catalog.is_temporary(found.schema()?)).then(|| full_name(catalog, ty))?
-}
-
-/// With its schema: no other type takes its place then.
-pub(super) fn full_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
-    let ty = catalog.get(ty).or_else(|| catalog.relation_of(ty))?;
-    let schema = schema_name(catalog, ty.schema()?);
-    Some(format!("{}.{}", quote_identifier(&schema), quote_identifier(ty.name())))
+    let found = catalog.type_descriptor(ty)?;
+    let schema = found.schema().filter(|schema| !catalog.is_temporary(*schema))?;
+    Some(format!("{}.{}", quote_identifier(&schema_name(catalog, schema)), quote_identifier(found.name())))
 }
 
 fn times_of(cx: &ExecContext<'_>, text: &str, found: &Mentions) -> Edits {
-    let reader = Io { now: Some(cx.info.transaction_start), ..Io::new(&cx.info.format) };
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    let reader = Io { fmt: &cx.info.format, lookup: &names, now: Some(cx.info.transaction_start) };
     // With the session's offset, the text keeps its day and hour if its column loses the time zone.
     let iso = OutputFormat { time_zone: cx.info.format.time_zone.clone(), ..OutputFormat::default() };
     Edits::of_literals(text, found, |ty, old| {
-        let value = has_times(ty).then(|| reader.input(TypeRef::of(ty), old))?.ok()?;
-        Io::new(&iso).to_text(ty, &value)
+        let value = has_times(names.catalog, ty).then(|| reader.input(TypeRef::of(ty), old))?.ok()?;
+        Io { fmt: &iso, lookup: &names, now: None }.to_text(ty, &value)
     })
 }
 
-fn has_times(ty: Oid) -> bool {
-    let registry = Registry::get();
-    let ty = registry.array_element(ty).unwrap_or(ty);
-    let ty = registry.range(ty).map_or(ty, |range| range.element);
-    matches!(ty, Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ)
+fn has_times(catalog: &CatalogSnapshot, ty: Oid) -> bool {
+    let (registry, ty) = (Registry::get(), catalog.base_type(TypeRef::of(ty)).oid);
+    let element = registry.array_element(ty).or_else(|| catalog.user_array_element(ty));
+    if let Some(element) = element.or_else(|| Some(registry.range(ty)?.element)) {
+        return has_times(catalog, element);
+    }
+    matches!(ty, Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ | Oid::INTERVAL)
+        || catalog.row_shape(ty).is_some_and(|row| row.fields.iter().any(|it| has_times(catalog, it.ty.oid)))
 }

@@ -3,7 +3,7 @@
 
 use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, refuse_system, sequence_of};
-use super::dependency::kind_word;
+use super::dependency;
 use super::family::{self, Gift, refused};
 use super::names::fold;
 use super::row_value::{self, RowValue};
@@ -12,7 +12,7 @@ use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::bind::{Names, bind_stored_expr};
-use crate::catalog::{Descriptor, SuccessorDescriptor, TableDescriptor};
+use crate::catalog::{Bindings, Descriptor, SuccessorDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
@@ -23,7 +23,6 @@ use crate::table::Successor;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
-use std::sync::Arc;
 
 /// Another type for one column: by the assignment cast, or by USING.
 struct Change<'a> {
@@ -254,9 +253,13 @@ fn widens(from: TypeRef, to: TypeRef) -> bool {
 
 /// 42804 for a default that is no value of the new type, which it becomes as an assignment makes it.
 fn check_default(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize, to: TypeRef) -> Result<()> {
+    const OLD_TYPE: &str = "type of the column";
     let column = &table.columns[at];
     let Some(default) = &column.default else { return Ok(()) };
-    let as_before = format!("({default})::{}", type_name(cx, column.ty));
+    let (default, mut bindings) = Bindings::split(default);
+    let mut as_before = format!("({default})::\"{OLD_TYPE}\"");
+    bindings.objects.push((OLD_TYPE.to_owned(), column.ty.oid));
+    bindings.attach_to(&mut as_before);
     bind_default(cx, &as_before, to).map(drop).map_err(|_| {
         let (name, ty) = (&column.name, type_name(cx, to));
         let message = format!("default for column \"{name}\" cannot be cast automatically to type {ty}");
@@ -301,7 +304,7 @@ fn cannot_cast(
         .with_hint(format!("You might need to specify \"USING {quoted}::{written}\"."))
 }
 
-/// Views and generated columns are bound to the type that a column has.
+/// Views, policies and generated columns are bound to the type that a column has.
 fn refuse_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let (number, name) = (at as i16 + 1, &table.columns[at].name);
@@ -313,20 +316,27 @@ fn refuse_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
         }
     }
-    let reads = |object: &&Arc<Descriptor>| {
-        let query = match &***object {
-            Descriptor::View(view) => Some(&view.query),
-            Descriptor::Table(table) => table.materialized.as_ref().map(|it| &it.query),
-            _ => None,
+    refuse_readers(cx, table.oid, number, name)
+}
+
+/// 0A000 for a new type of a column or an attribute that a view or a policy reads.
+pub(super) fn refuse_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, name: &str) -> Result<()> {
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    for reader in dependency::readers_of_column(names.catalog, relation, number) {
+        let (user, rule) = match reader {
+            dependency::Object::Policy(..) => ("in a policy definition", ""),
+            dependency::Object::Whole(oid)
+                if names.catalog.get(oid).is_some_and(|it| it.stored_query().is_some()) =>
+            {
+                ("by a view or rule", "rule _RETURN on ")
+            }
+            _ => continue,
         };
-        query.is_some_and(|query| {
-            query.relations.iter().any(|r| r.oid == table.oid && r.used.contains(&number))
-        })
-    };
-    let Some(view) = catalog.objects().filter(reads).min_by_key(|view| view.oid()) else { return Ok(()) };
-    let message = "cannot alter type of a column used by a view or rule";
-    let detail = format!("rule _RETURN on {} {} depends on column \"{name}\"", kind_word(view), view.name());
-    Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail))
+        let message = format!("cannot alter type of a column used {user}");
+        let detail = format!("{rule}{} depends on column \"{name}\"", dependency::describe(&names, reader));
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+    }
+    Ok(())
 }
 
 /// The sequence of an identity column has the column's type.

@@ -1,12 +1,12 @@
 //! Expressions that descriptors keep as SQL text: defaults, checks, generated columns, index columns, policies,
-//! conditions of triggers. Their column names follow a renaming, and their sequences are named by OID.
+//! conditions of triggers. Their column names follow a renaming, and their other names have bindings (`catalog::bindings`).
 
 use super::binding::{Place, bind_default, check_place, with_binder};
 use super::respell::with_fixed_meaning;
 use crate::bind::{
-    Names, TextKind, bind_expr_text, bind_stored_expr, bind_trigger_condition, functions_called, mentions,
+    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, kept_mentions, mentions,
 };
-use crate::catalog::{CatalogSnapshot, NEXTVAL, TableDescriptor, kept_function};
+use crate::catalog::{Bindings, CatalogSnapshot, NEXTVAL, StoredRelation, TableDescriptor, kept_function};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
@@ -25,11 +25,12 @@ pub(super) struct StoredText {
 }
 
 /// The rows whose columns an expression names.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Over {
     Row,
     /// `old` and `new` of a trigger.
     Change,
+    /// The row of a policy, whose subqueries read these relations.
+    Policy(Vec<StoredRelation>),
 }
 
 impl Deref for StoredText {
@@ -50,28 +51,30 @@ impl StoredText {
         StoredText { text: text.to_owned(), over: Over::Change }
     }
 
+    pub(super) fn of_policy(text: &str, relations: &[StoredRelation]) -> StoredText {
+        StoredText { text: text.to_owned(), over: Over::Policy(relations.to_vec()) }
+    }
+
     /// The next value of a sequence.
     pub(super) fn nextval(sequence: Oid) -> StoredText {
         StoredText { text: format!("nextval('{sequence}'::regclass)"), over: Over::Row }
     }
 
-    /// Byte offsets of a column's name in the text; nothing when it does not bind.
-    fn places(&self, catalog: &CatalogSnapshot, table: &TableDescriptor, column: i16) -> BTreeSet<usize> {
-        let mut places = BTreeSet::new();
-        let bound = match self.over {
-            Over::Row => bind_stored_expr(catalog, &self.text, Some(table), None),
-            Over::Change => bind_trigger_condition(catalog, table, &self.text),
+    /// Byte offsets of a column's name in the text, each with whether it is in a subquery; nothing when it does not bind.
+    fn places(
+        &self,
+        catalog: &CatalogSnapshot,
+        table: &TableDescriptor,
+        column: i16,
+    ) -> BTreeMap<usize, bool> {
+        let kind = match &self.over {
+            Over::Row => TextKind::Value(Some(table), None),
+            Over::Change => TextKind::Trigger(table),
+            Over::Policy(relations) => TextKind::Policy(table, relations),
         };
-        if let Ok(expr) = bound {
-            expr.walk(&mut |e| {
-                if let (ExprKind::Column(c), Some(at)) = (&e.kind, e.at)
-                    && c.column == column
-                {
-                    places.insert(at);
-                }
-            });
-        }
-        places
+        let all = kept_mentions(catalog, &self.text, kind).columns.into_iter();
+        let own = all.filter(|used| used.is_outermost && used.column == column);
+        own.filter_map(|used| Some((used.at?, used.in_subquery))).collect()
     }
 
     /// Whether the expression reads a column of its table.
@@ -88,7 +91,8 @@ impl StoredText {
         new: &str,
     ) -> String {
         let mut text = self.text.clone();
-        for place in self.places(catalog, table, column).into_iter().rev() {
+        let alias = Bindings::of(&text).table.unwrap_or_else(|| table.name.clone());
+        for (place, in_subquery) in self.places(catalog, table, column).into_iter().rev() {
             let (mut start, mut end) = (place, identifier_end(&text, place));
             while text[end..].starts_with('.') {
                 // A qualified column begins with its table's name.
@@ -96,6 +100,10 @@ impl StoredText {
                 end = identifier_end(&text, start);
             }
             text.replace_range(start..end, &quote_identifier(new));
+            if in_subquery && start == place {
+                // A table of the subquery may have a column of the new name.
+                text.insert_str(place, &format!("{}.", quote_identifier(&alias)));
+            }
         }
         text
     }
@@ -166,8 +174,8 @@ fn identifier_end(text: &str, at: usize) -> usize {
     at + length
 }
 
-/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID and types
-/// with their schemas, dates and times are fixed.
+/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID, other
+/// names have bindings, dates and times are fixed.
 pub(super) fn kept_text(
     cx: &ExecContext<'_>,
     text: String,
@@ -271,10 +279,10 @@ pub(super) fn default_text(
     }
 }
 
-/// The argument of `nextval` when an expression is nothing else, under casts.
+/// The argument of `nextval` when an expression is nothing else, under implicit casts.
 fn next_of(expr: &Expr) -> Option<&Expr> {
     match &expr.kind {
-        ExprKind::Cast { arg, .. } => next_of(arg),
+        ExprKind::Cast { arg, explicit: false, .. } => next_of(arg),
         ExprKind::Call { function, args, .. } if *function == NEXTVAL => args.first(),
         _ => None,
     }

@@ -67,9 +67,9 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     };
     if let Some((kept, written)) = trigger.condition.as_ref().zip(create.condition.as_ref()) {
         let catalog = cx.txn.catalog().snapshot();
-        let check = |condition: &Expr| check_condition(&trigger, &table, condition, catalog, role);
+        let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        parse::with_expression(kept, check).map_err(|fault| match check(written) {
+        parse::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| match check("", written) {
             Err(placed) if placed.code() == fault.code() => placed,
             _ => fault.unplaced(),
         })?;
@@ -147,11 +147,11 @@ fn generated_in(table: &TableDescriptor, number: i16) -> Option<String> {
 fn check_condition(
     trigger: &Trigger,
     table: &TableDescriptor,
-    condition: &Expr,
+    (text, condition): (&str, &Expr),
     catalog: &CatalogSnapshot,
     role: Oid,
 ) -> Result<()> {
-    let query = bind::trigger_condition(catalog, table, "", condition, role)?;
+    let query = bind::trigger_condition(catalog, table, text, condition, role)?;
     let mut fault = None;
     for target in &query.targets {
         target.expr.walk(&mut |e| {

@@ -21,6 +21,7 @@ pub(crate) enum Constraint<'a> {
     Derived(&'a TableDescriptor, ForeignKey),
     Index(&'a TableDescriptor, &'a IndexDescriptor),
     Domain(&'a Domain, &'a CheckConstraint),
+    Trigger(Deferral),
 }
 
 /// Finds a constraint; costs a look at every table.
@@ -30,7 +31,9 @@ pub(crate) fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
         Descriptor::Table(t) => {
             let check = t.checks.iter().find(|c| c.oid == oid).map(|c| Constraint::Check(t, c));
             let key = || t.foreign_keys.iter().find(|k| k.oid == oid).map(|k| Constraint::ForeignKey(t, k));
-            check.or_else(key).or_else(|| {
+            let mut triggers = t.triggers.iter().filter_map(|trigger| trigger.constraint.as_ref());
+            let trigger = || triggers.find(|it| it.oid == oid).map(|it| Constraint::Trigger(it.deferral));
+            check.or_else(key).or_else(trigger).or_else(|| {
                 let derived = catalog.derived_keys(t);
                 derived.iter().find(|k| k.oid == oid).map(|k| Constraint::Derived(t, k.clone()))
             })
@@ -80,6 +83,7 @@ pub(crate) fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style
             };
             format!("{word} {keys}{include}{}", deferral(index.deferral))
         }
+        Constraint::Trigger(when) => format!("TRIGGER{}", deferral(*when)),
         Constraint::ForeignKey(table, key) => foreign_key(names, table, key),
         Constraint::Derived(table, key) => foreign_key(names, table, key),
     }

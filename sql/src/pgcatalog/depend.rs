@@ -15,8 +15,8 @@ use crate::bind::{TextKind, kept_mentions, keys_relied_on};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Column, Descriptor, ExtensionDescriptor, TableDescriptor, Trigger, TypeDefinition, UserCastMethod,
-    ViewDescriptor, domain_row, functions_kept, virtual_table,
+    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, StoredRowType, TableDescriptor,
+    Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, functions_kept, virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -27,6 +27,7 @@ use std::collections::BTreeSet;
 
 pub(crate) const PG_ATTRDEF: Oid = Oid(2604);
 pub(crate) const PG_POLICY: Oid = Oid(3256);
+const PG_STATISTIC_EXT: Oid = Oid(3381);
 pub(crate) const PG_REWRITE: Oid = Oid(2618);
 
 /// An object: catalog, OID, column or 0.
@@ -56,6 +57,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for descriptor in cx.catalog.objects() {
         rows.extend(made_of(cx, descriptor));
+        of_expressions(cx, descriptor, &mut rows);
         match &**descriptor {
             Descriptor::Extension(e) => {
                 rows.push(row((PG_EXTENSION, e.oid, 0), (PG_NAMESPACE, e.schema, 0), 'n'));
@@ -90,12 +92,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             rows.push(row(column(0), (PG_TYPE, derived::row_type(table.of_type), 0), 'n'));
         }
         for part in table.partitioned.iter().flat_map(|key| &key.columns) {
-            match &part.expr {
-                Some(text) => {
-                    rows.extend(functions_kept(text).map(|called| row(column(0), (PG_PROC, called, 0), 'n')))
-                }
-                None => rows.push(row(column(part.column), column(0), 'i')),
-            }
+            rows.extend(part.expr.is_none().then(|| row(column(part.column), column(0), 'i')));
         }
         of_defaults(table.oid, &table.columns, &mut rows);
         of_policies(table, &mut rows);
@@ -165,13 +162,48 @@ fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
     }
 }
 
-/// A trigger belongs to its relation and to the one in its FROM, and needs the functions that it calls.
+/// A trigger belongs to its relation and to the one in its FROM, and needs its function.
 fn of_trigger(relation: Oid, trigger: &Trigger, rows: &mut Vec<Row>) {
     let own = (PG_TRIGGER, trigger.oid, 0);
     let other = trigger.constraint.as_ref().and_then(|constraint| constraint.referenced);
     rows.extend([relation].into_iter().chain(other).map(|it| row(own, (PG_CLASS, it, 0), 'a')));
-    let in_condition = trigger.condition.iter().flat_map(|text| functions_kept(text));
-    rows.extend([trigger.function].into_iter().chain(in_condition).map(|it| row(own, (PG_PROC, it, 0), 'n')));
+    rows.push(row(own, (PG_PROC, trigger.function, 0), 'n'));
+}
+
+/// A stored expression needs the functions that it calls and the objects that it is bound to.
+fn of_expressions(cx: &CatalogCx<'_>, descriptor: &Descriptor, rows: &mut Vec<Row>) {
+    let mut needs = BTreeSet::new();
+    descriptor.for_each_expression(&mut |owner, text| {
+        let (class, object) = match owner {
+            ExpressionOwner::Object => address(descriptor).unwrap_or((PG_CLASS, descriptor.oid())),
+            ExpressionOwner::Default(column) | ExpressionOwner::Generated(column) => {
+                (PG_ATTRDEF, derived::member(descriptor.oid(), column as u32))
+            }
+            ExpressionOwner::Check(oid) => (PG_CONSTRAINT, oid),
+            ExpressionOwner::Policy(oid) => (PG_POLICY, oid),
+            ExpressionOwner::Trigger(oid) => (PG_TRIGGER, oid),
+            ExpressionOwner::Statistics(oid) => (PG_STATISTIC_EXT, oid),
+        };
+        let bindings = Bindings::of(text);
+        let called = functions_kept(text).map(|function| (PG_PROC, function, 0));
+        let all = called.chain(bound_to(cx, &bindings.objects, &bindings.row_types));
+        needs.extend(all.map(|needed| ((class, object, 0), needed)));
+    });
+    rows.extend(needs.into_iter().map(|(own, needed)| row(own, needed, 'n')));
+}
+
+fn bound_to(cx: &CatalogCx<'_>, objects: &[(String, Oid)], row_types: &[StoredRowType]) -> BTreeSet<Object> {
+    let class = |oid: Oid| match cx.catalog.get(oid).map(|found| &**found) {
+        Some(Descriptor::Composite(_)) => PG_CLASS,
+        Some(found) => address(found).map_or(PG_CLASS, |(class, _)| class),
+        None if cx.catalog.casts().iter().any(|cast| cast.oid == oid) => PG_CAST,
+        None => PG_TYPE,
+    };
+    let mut all = BTreeSet::from_iter(objects.iter().map(|(_, oid)| (class(*oid), *oid, 0)));
+    for row in row_types {
+        all.extend(row.used.iter().map(|field| (PG_CLASS, cx.catalog.defining_object(row.oid), *field)));
+    }
+    all
 }
 
 /// The schema, and the types, collations and functions of the user that an object's definition names.
@@ -213,8 +245,9 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
                     needs(own, PG_TYPE, domain.base.oid, 'n');
                     needs(own, PG_COLLATION, domain.base.collation, 'n');
                     let value = domain_row(domain.base);
-                    for text in domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr)) {
-                        functions_kept(text).for_each(|called| needs(own, PG_PROC, called, 'n'));
+                    let texts = domain.default.iter().chain(domain.checks.iter().map(|check| &check.expr));
+                    // Older builds stored no bindings.
+                    for text in texts.filter(|text| Bindings::of(text).is_empty()) {
                         let named =
                             kept_mentions(cx.catalog, text, TextKind::Value(Some(&value), None)).types;
                         let others = named.into_iter().filter(|(_, other)| *other != ty.oid);
@@ -298,6 +331,8 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
     rows.push(row(rule, (PG_CLASS, view.oid, 0), 'n'));
     let called = BTreeSet::from_iter(view.query.functions.iter().map(|(_, function)| *function));
     rows.extend(called.into_iter().map(|function| row(rule, (PG_PROC, function, 0), 'n')));
+    let bound = bound_to(cx, &view.query.types, &view.query.row_types);
+    rows.extend(bound.into_iter().map(|needed| row(rule, needed, 'n')));
     let Ok(query) = bound_view(&cx.names(), view) else { return };
     let keys = keys_relied_on(&query).into_iter().filter_map(|key| cx.catalog.index(key));
     rows.extend(keys.map(|key| row(rule, (PG_CONSTRAINT, key.constraint, 0), 'n')));

@@ -8,23 +8,27 @@
 //! | `{DEFAULT n text}` | what column `n` of the table is assigned |
 //! | `{CONDITION text}` | a CHECK, or the WHERE of an index |
 //! | `{EXPR text}` | index expressions |
+//!
+//! `call` prints calls and operators, `xml` the forms of SQL/XML.
+
+mod call;
+mod xml;
 
 use super::query::ColumnNames;
-use crate::bind::{
-    BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition, without_collation,
-};
+use crate::bind::{BindContext, Names, ParamTypes, bind_shown, bind_stored_shown, bind_trigger_condition};
 use crate::catalog::{
     CatalogSnapshot, Column, Descriptor, Domain, StoredRelation, TableDescriptor, domain_row,
 };
 use crate::info::SessionInfo;
 use crate::ir::{
     BoolTest, COLLATION_KEY, COLLATION_KEY_TEXT, CastKind, Expr, ExprKind, FromColumn, FromEntry, FromKind,
-    GivenSlot, Query, ROW_COLLATION_KEY, RowCompareOp, SessionValue, Subscript,
+    GivenSlot, Query, ROW_COLLATION_KEY, RowCompareOp, SessionValue, SubqueryKind, Subscript,
 };
 use crate::quote::{quote_identifier, quote_standard};
-use crate::registry::{OperatorKind, Registry};
+use crate::registry::Registry;
 use crate::types::format::OutputFormat;
-use crate::types::{Datum, Io, TypeRef, record};
+use crate::types::scalar::is_reg;
+use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};
 
 /// What an expression is for.
@@ -157,8 +161,28 @@ pub(crate) fn columns_read(expr: &Expr) -> Vec<i16> {
 
 /// Prints a bound expression over one table.
 pub(super) fn print(names: &Names<'_>, table: &TableDescriptor, expr: &Expr, style: Style) -> String {
+    print_over(names, table, expr, &[], style)
+}
+
+/// The condition of a policy; `then`: the relations of its subqueries as they were when it was written.
+pub(super) fn print_policy(
+    names: &Names<'_>,
+    table: &TableDescriptor,
+    expr: &Expr,
+    then: &[StoredRelation],
+) -> String {
+    print_over(names, table, expr, then, Style::Plain)
+}
+
+fn print_over(
+    names: &Names<'_>,
+    table: &TableDescriptor,
+    expr: &Expr,
+    then: &[StoredRelation],
+    style: Style,
+) -> String {
     let scopes = vec![Scope::Table(table, None)];
-    let mut printer = Printer { names, then: &[], scopes, style, out: String::new(), indent: 0 };
+    let mut printer = Printer { names, then, scopes, style, out: String::new(), indent: 0 };
     printer.expr(expr, false);
     printer.out
 }
@@ -310,6 +334,9 @@ impl<'a> Printer<'a> {
     /// A flat match: every kind of expression stands once. `implicit`: casts that nobody wrote show.
     pub(super) fn expr(&mut self, expr: &'a Expr, implicit: bool) {
         let expr = as_written(expr);
+        if self.row_with_subquery(expr) {
+            return;
+        }
         match &expr.kind {
             ExprKind::Const(value) => self.constant(value, expr.ty, true),
             ExprKind::Column(c) => {
@@ -379,7 +406,7 @@ impl<'a> Printer<'a> {
             ExprKind::RowCompare { op, left, right, .. } => {
                 self.text("(ROW(");
                 self.list(left, true);
-                self.text(row_compare(*op));
+                self.text(&format!(") {} ROW(", row_compare(*op)));
                 self.list(right, true);
                 self.text("))");
             }
@@ -390,6 +417,10 @@ impl<'a> Printer<'a> {
                 let name = row.map_or_else(|| "=".to_owned(), |row| self.names.operator_shown(row));
                 self.out.push_str(&format!(" {name} {} (", if *all { "ALL" } else { "ANY" }));
                 self.operand(array, true, expr, false);
+                // Without a cast it would be read as a comparison with the subquery's rows.
+                if matches!(&array.kind, ExprKind::Subquery(it) if matches!(it.kind, SubqueryKind::Scalar)) {
+                    self.text(&format!("::{}", self.names.format_type(array.ty.oid, array.ty.typmod)));
+                }
                 self.text(")");
                 self.plain(")");
             }
@@ -418,15 +449,6 @@ impl<'a> Printer<'a> {
             ExprKind::Grouping(positions) => self.grouping(positions),
             ExprKind::Default => self.text("DEFAULT"),
         }
-    }
-
-    fn field_name(&self, row: &Expr, field: i16) -> String {
-        let shape = self.names.catalog.row_shape(row.ty.oid);
-        let known = shape.map(|shape| shape.names.clone()).or_else(|| record::names(row.ty.typmod));
-        let at = field as usize - 1;
-        known
-            .and_then(|names| names.get(at).map(|name| quote_identifier(name)))
-            .unwrap_or(format!("f{field}"))
     }
 
     fn function(&mut self, name: &str, args: &'a [Expr]) {
@@ -466,59 +488,6 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn call(&mut self, expr: &'a Expr, function: Oid, operator: Oid, args: &'a [Expr]) {
-        let registry = Registry::get();
-        if let Some(row) = registry.operator(operator) {
-            match (row.kind, args) {
-                (OperatorKind::Prefix, [arg]) => {
-                    // The grammar folds the sign into a constant.
-                    if let (true, ExprKind::Const(value)) = (row.name == "-", &arg.kind) {
-                        return self.negative(value, arg.ty);
-                    }
-                    self.plain("(");
-                    self.out.push_str(&format!("{} ", self.names.operator_shown(row)));
-                    self.operand(arg, true, expr, true);
-                    self.plain(")");
-                }
-                // Behind the operands may stand the collation that they meet under.
-                (_, [left, right, ..]) => {
-                    let word = format!(" {} ", self.names.operator_shown(row));
-                    self.infix(expr, left, &word, right, false);
-                }
-                (_, args) => self.list(args, true),
-            }
-            return;
-        }
-        if let Some(value) = args.first().filter(|_| operator >= Oid::FIRST_USER) {
-            return self.cast(expr, CastKind::Function(function), value, true, true);
-        }
-        if let Some((array, before)) = args.split_last()
-            && self
-                .names
-                .catalog
-                .function(function)
-                .is_some_and(|own| own.variadic && own.args.len() == args.len())
-        {
-            self.out.push_str(&format!("{}(", self.function_name(function)));
-            self.list(before, true);
-            self.out.push_str(if before.is_empty() { "VARIADIC " } else { ", VARIADIC " });
-            self.expr(array, true);
-            return self.out.push(')');
-        }
-        // The collation behind a text is told by the text.
-        let plain = without_collation(function);
-        let args = if plain == function { args } else { &args[..1] };
-        let name = self.function_name(function);
-        self.function(&name, args);
-    }
-
-    fn negative(&mut self, value: &Datum, ty: TypeRef) {
-        let fmt = OutputFormat::default();
-        let text = Io { fmt: &fmt, lookup: self.names, now: None }.to_text(ty.oid, value).unwrap_or_default();
-        let ty = self.names.format_type(ty.oid, ty.typmod);
-        self.out.push_str(&format!("'-{text}'::{ty}"));
-    }
-
     fn cast(&mut self, expr: &'a Expr, kind: CastKind, arg: &'a Expr, explicit: bool, implicit: bool) {
         // A literal that is read when the statement runs has its type all the same.
         let is_literal = matches!(arg.kind, ExprKind::Const(_)) && arg.ty.oid == Oid::UNKNOWN;
@@ -538,11 +507,10 @@ impl<'a> Printer<'a> {
         };
         match &arg.kind {
             // Kept by OID, shown by name.
-            ExprKind::Const(value @ Datum::Text(text)) if expr.ty.oid == Oid::REGCLASS => {
-                let named = text.parse().ok().and_then(|oid| self.names.relation_shown(Oid(oid)));
-                match named {
-                    Some(name) => self.out.push_str(&quote_standard(&name)),
-                    None => self.constant(value, arg.ty, false),
+            ExprKind::Const(value @ Datum::Text(text)) if is_literal && is_reg(expr.ty.oid) => {
+                match text.parse() {
+                    Ok(oid) => self.constant(&Datum::Oid(Oid(oid)), expr.ty, false),
+                    Err(_) => self.constant(value, arg.ty, false),
                 }
             }
             ExprKind::Const(value) if is_literal || (arg.ty.oid == expr.ty.oid && arg.ty.typmod == -1) => {
@@ -640,7 +608,7 @@ impl<'a> Printer<'a> {
 
 /// The value behind a collation key that the binder has put there to compare texts, or behind the text of such keys. In
 /// a key that somebody wrote, the collation is a name.
-fn as_written(expr: &Expr) -> &Expr {
+pub(super) fn as_written(expr: &Expr) -> &Expr {
     let ExprKind::Call { function, args, .. } = &expr.kind else { return expr };
     match (*function, &args[..]) {
         (COLLATION_KEY, [value, Expr { kind: ExprKind::Const(Datum::Oid(_)), .. }]) => as_written(value),
@@ -666,14 +634,14 @@ fn bool_test(test: BoolTest) -> &'static str {
     }
 }
 
-fn row_compare(op: RowCompareOp) -> &'static str {
+pub(super) fn row_compare(op: RowCompareOp) -> &'static str {
     match op {
-        RowCompareOp::Eq => ") = ROW(",
-        RowCompareOp::Ne => ") <> ROW(",
-        RowCompareOp::Lt => ") < ROW(",
-        RowCompareOp::Le => ") <= ROW(",
-        RowCompareOp::Gt => ") > ROW(",
-        RowCompareOp::Ge => ") >= ROW(",
+        RowCompareOp::Eq => "=",
+        RowCompareOp::Ne => "<>",
+        RowCompareOp::Lt => "<",
+        RowCompareOp::Le => "<=",
+        RowCompareOp::Gt => ">",
+        RowCompareOp::Ge => ">=",
     }
 }
 

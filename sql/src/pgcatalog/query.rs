@@ -4,24 +4,26 @@
 //! other clauses so that they end where SELECT does. While a query's clauses are written, `indent` is
 //! `CLAUSE` further on: that is where lines inside its expressions begin.
 //!
-//! `columns`: what the columns of FROM are called.
+//! `columns`: what the columns of FROM are called; `from`: its items; `subquery`: queries in expressions.
 
 mod columns;
+mod from;
+mod subquery;
 
 pub(super) use columns::ColumnNames;
 
 use super::expression::{Printer, Scope, Style};
 use crate::Oid;
-use crate::bind::{Names, function_shown, system_column_name, without_collation};
+use crate::bind::{Names, function_shown, same_expr, system_column_name, without_collation};
 use crate::catalog::StoredRelation;
 use crate::ir::{
     Aggregate, ColumnRef, Cte, CteBody, Distinct, Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode,
-    FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, SetOp, SetOpKind, SortKey, Subquery,
-    SubqueryKind, Target, WindowCall, WindowSpec,
+    FromEntry, FromIndex, FromItem, FromKind, Query, SetOp, SetOpKind, SortKey, Target, WindowCall,
+    WindowSpec,
 };
 use crate::parse::traversal::SearchOrder;
 use crate::quote::quote_identifier;
-use crate::registry::Registry;
+use crate::registry::{AggregateKind, Registry};
 use crate::types::Datum;
 
 /// How far the insides of a query's clauses stand behind the query itself.
@@ -47,7 +49,7 @@ impl<'a> Printer<'a> {
     /// A query; `columns`: the names of its results where they are not its own, `None`: nobody uses their names.
     fn query(&mut self, query: &'a Query, columns: Option<&[String]>) {
         let names = self.range_names(query);
-        self.scopes.push(Scope::Query(query, names, ColumnNames::of(query, self.then)));
+        self.scopes.push(Scope::Query(query, names, ColumnNames::of(self.names.catalog, query, self.then)));
         let indent = self.indent;
         self.with(&query.ctes);
         match &query.set_op {
@@ -59,8 +61,9 @@ impl<'a> Printer<'a> {
             let Some(value) = value else { continue };
             if word == "LIMIT " && query.with_ties {
                 self.clause(" FETCH FIRST ", 0);
+                self.text("(");
                 self.expr(value, false);
-                self.text(" ROWS WITH TIES");
+                self.text(") ROWS WITH TIES");
                 continue;
             }
             self.clause(&format!(" {word}"), 0);
@@ -69,6 +72,7 @@ impl<'a> Printer<'a> {
                 _ => self.expr(value, false),
             }
         }
+        self.row_locks(query);
         self.indent = indent;
         self.scopes.pop();
     }
@@ -109,6 +113,7 @@ impl<'a> Printer<'a> {
         let relation = match &range.kind {
             FromKind::Table(table) | FromKind::Family(table) => Some(table),
             FromKind::Subquery { query, .. } => query.view.as_ref(),
+            FromKind::Functions { .. } if range.alias.is_empty() => return "rows_from",
             _ => None,
         };
         let written = |known: &&StoredRelation| {
@@ -223,6 +228,7 @@ impl<'a> Printer<'a> {
         if let [FromItem::Range(range)] = &query.from[..]
             && let FromKind::Values(rows) = &query.ranges[range.0 as usize].kind
             && passes_on(query, *range)
+            && visible(query).zip(columns.unwrap_or_default()).all(|(target, name)| target.name == *name)
         {
             return self.values(rows);
         }
@@ -277,7 +283,13 @@ impl<'a> Printer<'a> {
 
     fn key(&mut self, key: &'a Expr) {
         let calls = match &key.kind {
-            ExprKind::Column(_) | ExprKind::Const(_) => return self.expr(key, true),
+            ExprKind::Column(_) => return self.expr(key, true),
+            // A bare constant would be read as a position in the select list.
+            ExprKind::Const(_) => {
+                let cast = format!("::{}", self.names.format_type(key.ty.oid, key.ty.typmod));
+                self.expr(key, true);
+                return self.text(if self.out.ends_with(&cast) { "" } else { &cast });
+            }
             ExprKind::Call { operator, .. } => *operator == Oid::NONE,
             ExprKind::Aggregate(_) | ExprKind::Window(_) => true,
             _ => false,
@@ -331,146 +343,6 @@ impl<'a> Printer<'a> {
         match self.scopes.last() {
             Some(Scope::Query(_, _, columns)) => Some(columns),
             _ => None,
-        }
-    }
-
-    /// The names behind an alias, if the range needs them.
-    fn listed(&self, range: FromIndex) -> Option<String> {
-        let names = self.column_names()?.listed(range)?;
-        Some(format!("({})", names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", ")))
-    }
-
-    fn from(&mut self, query: &'a Query) {
-        for (at, item) in query.from.iter().enumerate() {
-            match at {
-                0 => self.clause(" FROM ", 2),
-                _ => {
-                    self.text(", ");
-                    self.clause("", TARGET);
-                }
-            }
-            self.from_item(query, item);
-        }
-    }
-
-    fn from_item(&mut self, query: &'a Query, item: &'a FromItem) {
-        match item {
-            FromItem::Range(range) => self.range(query, *range),
-            FromItem::Join { kind, left, right, on, range } => {
-                let join = columns::Join::of(query, *range, on.as_ref());
-                let alias = join.aliased;
-                let paren = self.style == Style::Plain || alias.is_some();
-                self.text(if paren { "(" } else { "" });
-                self.from_item(query, left);
-                self.clause(join_words(*kind, on.is_some()), 4);
-                let is_bare = matches!(&**right, FromItem::Join { range, on, .. } if columns::Join::of(query, *range, on.as_ref()).aliased.is_none());
-                let nested = self.style == Style::Pretty && is_bare;
-                self.text(if nested { "(" } else { "" });
-                self.from_item(query, right);
-                self.text(if nested { ")" } else { "" });
-                self.condition(query, *kind, on.as_ref(), &join);
-                self.text(if paren { ")" } else { "" });
-                if let Some(alias) = alias {
-                    let (name, listed) =
-                        (self.range_shown(query, alias), self.listed(alias).unwrap_or_default());
-                    self.text(&format!(" {}{listed}", quote_identifier(&name)));
-                }
-            }
-        }
-    }
-
-    /// ON, or USING where the join has merged columns.
-    fn condition(&mut self, query: &'a Query, kind: JoinKind, on: Option<&'a Expr>, join: &columns::Join) {
-        match (on, join.merged) {
-            (Some(_), Some(merged)) => {
-                let name = |number| self.column_names()?.name(query, merged, number).map(quote_identifier);
-                let names: Vec<String> = (1..).take(join.using.len()).filter_map(name).collect();
-                self.text(&format!(" USING ({})", names.join(", ")));
-                if let Some(alias) = join.using_alias {
-                    self.text(&format!(" AS {}", quote_identifier(&self.range_shown(query, alias))));
-                }
-            }
-            (Some(on), None) => {
-                self.text(" ON ");
-                self.plain("(");
-                self.expr(on, false);
-                self.plain(")");
-            }
-            (None, _) if !matches!(kind, JoinKind::Inner | JoinKind::Cross) => self.text(" ON TRUE"),
-            (None, _) => {}
-        }
-    }
-
-    fn range_shown(&self, query: &Query, range: FromIndex) -> String {
-        match self.scopes.last() {
-            Some(Scope::Query(_, names, _)) => names.get(range.0 as usize).cloned().unwrap_or_default(),
-            _ => query.ranges[range.0 as usize].alias.clone(),
-        }
-    }
-
-    fn range(&mut self, query: &'a Query, index: FromIndex) {
-        let at = index.0 as usize;
-        let Some(range) = query.ranges.get(at) else { return };
-        let shown = self.range_shown(query, index);
-        if query.only.contains(&index) {
-            self.text("ONLY ");
-        }
-        let own_name = match &range.kind {
-            FromKind::Table(table) | FromKind::Family(table) => self.relation(table.oid()),
-            FromKind::Virtual(oid) => self.relation(*oid),
-            FromKind::Subquery { query: inner, lateral } => match &inner.view {
-                Some(view) => self.relation(view.oid()),
-                None => {
-                    self.text(if *lateral { "LATERAL (" } else { "(" });
-                    self.query(inner, Some(&[]));
-                    self.text(")");
-                    String::new()
-                }
-            },
-            FromKind::Values(rows) => {
-                self.text("(");
-                self.text(" ");
-                self.values(rows);
-                self.text(")");
-                String::new()
-            }
-            FromKind::Functions { calls, ordinality } => {
-                for (at, function) in calls.iter().enumerate() {
-                    self.text(if at > 0 { ", " } else { "" });
-                    self.expr(&function.call, true);
-                }
-                self.text(if *ordinality { " WITH ORDINALITY" } else { "" });
-                String::new()
-            }
-            FromKind::Cte { .. } | FromKind::WorkTable { .. } => {
-                let name = self.cte_name(&range.kind).unwrap_or_else(|| range.alias.clone());
-                let quoted = quote_identifier(&name);
-                self.text(&quoted);
-                name
-            }
-            FromKind::Join { .. } | FromKind::Given(_) => String::new(),
-        };
-        let listed = self.listed(index);
-        if listed.is_some() || shown != own_name {
-            self.text(&format!(" {}{}", quote_identifier(&shown), listed.unwrap_or_default()));
-        }
-    }
-
-    /// Writes a relation's name; gives the part that it is known by without an alias.
-    fn relation(&mut self, oid: Oid) -> String {
-        let shown = self.names.relation_shown(oid).unwrap_or_default();
-        self.text(&shown);
-        self.names.relation(oid).map_or_else(String::new, |(_, name)| name.to_owned())
-    }
-
-    fn cte_name(&self, kind: &FromKind) -> Option<String> {
-        let (FromKind::Cte { levels_up, index } | FromKind::WorkTable { levels_up, index }) = kind else {
-            return None;
-        };
-        let level = (self.scopes.len() - 1).checked_sub(usize::from(*levels_up))?;
-        match self.scopes.get(level)? {
-            Scope::Query(query, ..) => query.ctes.get(*index as usize).map(|cte| cte.name.clone()),
-            Scope::Table(..) | Scope::Value => None,
         }
     }
 
@@ -563,44 +435,6 @@ impl<'a> Printer<'a> {
         }
     }
 
-    pub(super) fn subquery(&mut self, subquery: &'a Subquery) {
-        let (words, left, negated) = match &subquery.kind {
-            SubqueryKind::Scalar => ("(".to_owned(), None, false),
-            SubqueryKind::Array => ("ARRAY(".to_owned(), None, false),
-            SubqueryKind::Exists => ("(EXISTS (".to_owned(), None, false),
-            SubqueryKind::Quantified { all, left, functions, negated, .. } => {
-                let by_function =
-                    |f: &crate::Oid| Registry::get().operators().iter().find(|o| o.function == *f);
-                let operator = functions.first().and_then(by_function);
-                let operator = operator.map_or_else(|| "=".to_owned(), |row| self.names.operator_shown(row));
-                let words = match (*all, &*operator) {
-                    (false, "=") => " IN (".to_owned(),
-                    (false, other) => format!(" {other} ANY ("),
-                    (true, other) => format!(" {other} ALL ("),
-                };
-                (words, Some(&left[..]), *negated)
-            }
-        };
-        self.text(if negated { "(NOT " } else { "" });
-        match left {
-            None => {}
-            Some([one]) => {
-                self.text("(");
-                self.expr(one, true);
-            }
-            Some(several) => {
-                self.text("((");
-                self.list(several, true);
-                self.text(")");
-            }
-        }
-        self.text(&words);
-        self.query(&subquery.query, None);
-        let double = matches!(subquery.kind, SubqueryKind::Exists | SubqueryKind::Quantified { .. });
-        self.text(if double { "))" } else { ")" });
-        self.text(if negated { ")" } else { "" });
-    }
-
     pub(super) fn function_name(&self, function: crate::Oid) -> String {
         let own = Registry::get().proc(without_collation(function)).map(|row| self.names.function_shown(row));
         let user = || self.names.catalog.function(function).map(|found| function_shown(self.names, found));
@@ -614,11 +448,19 @@ impl<'a> Printer<'a> {
         if call.star {
             self.text("*");
         }
-        let ordered_set = !call.direct.is_empty();
-        self.list(if ordered_set { &call.direct } else { &call.args }, true);
-        if !call.order_by.is_empty() {
-            self.text(if ordered_set { ") WITHIN GROUP (ORDER BY " } else { " ORDER BY " });
-            self.sort_keys(&call.order_by);
+        let ordered_set =
+            Registry::get().aggregate(call.function).is_some_and(|it| it.kind != AggregateKind::Normal);
+        self.arguments(call.function, if ordered_set { &call.direct } else { &call.args });
+        let start = if ordered_set { ") WITHIN GROUP (ORDER BY " } else { " ORDER BY " };
+        for (at, key) in call.order_by.iter().enumerate() {
+            self.text(if at > 0 { ", " } else { start });
+            // Under DISTINCT a key has to be spelled like its argument, whose implicit cast shows.
+            let is_cast = |it: &&Expr| {
+                call.distinct
+                    && matches!(&it.kind, ExprKind::Cast { arg, explicit: false, .. } if same_expr(arg, key.value()))
+            };
+            self.key(call.args.iter().find(is_cast).unwrap_or(key.value()));
+            self.direction(key);
         }
         self.text(")");
         self.aggregate_filter(call.filter.as_ref());
@@ -638,7 +480,7 @@ impl<'a> Printer<'a> {
         if call.star {
             self.text("*");
         }
-        self.list(&call.args, true);
+        self.arguments(call.function, &call.args);
         self.text(")");
         self.aggregate_filter(call.filter.as_ref());
         self.text(" OVER (");
@@ -729,14 +571,4 @@ fn position_of(query: &Query, key: &Expr) -> Option<usize> {
     let ExprKind::Column(wanted) = &key.kind else { return None };
     let same = |target: &Target| matches!(&target.expr.kind, ExprKind::Column(c) if c == wanted);
     visible(query).position(same).map(|at| at + 1)
-}
-
-fn join_words(kind: JoinKind, has_condition: bool) -> &'static str {
-    match kind {
-        JoinKind::Inner if has_condition => " JOIN ",
-        JoinKind::Inner | JoinKind::Cross => " CROSS JOIN ",
-        JoinKind::Left => " LEFT JOIN ",
-        JoinKind::Right => " RIGHT JOIN ",
-        JoinKind::Full => " FULL JOIN ",
-    }
 }

@@ -141,7 +141,7 @@ pub(crate) fn view_definition(names: &Names<'_>, view: &ViewDescriptor, style: S
 
 /// A view's query, bound where the view stands.
 pub(crate) fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Query> {
-    bound_by(bind::bind_stored_again, names, view)
+    bound_by(bind::bind_view_unread, names, view)
 }
 
 fn bound_by(

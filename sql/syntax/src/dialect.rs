@@ -241,7 +241,7 @@ fn prefix(parser: &mut Parser) -> Option<Parsed> {
     let token = parser.peek_token_ref().clone();
     let value = match token.token {
         Token::Number(digits, long) => Value::Number(digits, long),
-        Token::SingleQuotedString(s) => Value::SingleQuotedString(s),
+        Token::SingleQuotedString(s) => string_value(s),
         Token::NationalStringLiteral(s) => Value::NationalStringLiteral(s),
         Token::HexStringLiteral(s) => Value::HexStringLiteral(s),
         Token::SingleQuotedByteStringLiteral(s) => Value::SingleQuotedByteStringLiteral(s),
@@ -343,7 +343,19 @@ fn qualified_operator(parser: &mut Parser, span: Span) -> Parsed {
 
 fn unary(parser: &mut Parser, op: UnaryOperator, strength: u8) -> Parsed {
     parser.advance_token();
-    Ok(Expr::UnaryOp { op, expr: Box::new(parser.parse_subexpr(strength)?) })
+    // Definitions store what the crate prints, and it would join two operators: `- -a` as the comment `--a`.
+    let next = &parser.peek_token_ref().token;
+    let before_operator = matches!(next, Token::Minus | Token::Plus) || is_other_operator(next);
+    let operand = Box::new(parser.parse_subexpr(strength)?);
+    Ok(Expr::UnaryOp { op, expr: if before_operator { Box::new(Expr::Nested(operand)) } else { operand } })
+}
+
+/// A string that prints as it reads. In a plain one the crate takes `''` and `\'` for quotes that are escaped already.
+fn string_value(text: String) -> Value {
+    match text.contains("''") || text.contains("\\'") {
+        true => Value::EscapedStringLiteral(text),
+        false => Value::SingleQuotedString(text),
+    }
 }
 
 /// An expression that starts with a word: typed literal, special form, call or column.
@@ -458,7 +470,7 @@ fn typed_literal(parser: &mut Parser) -> Parsed {
     let Token::SingleQuotedString(text) = token.token else {
         return parser.expected("a string", token);
     };
-    let value = ValueWithSpan { value: Value::SingleQuotedString(text), span: token.span };
+    let value = ValueWithSpan { value: string_value(text), span: token.span };
     Ok(Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
@@ -499,7 +511,7 @@ fn name_prefix(parser: &mut Parser) -> Parsed {
     match &parser.peek_token_ref().token {
         Token::LParen => parser.parse_function(ObjectName::from(parts)),
         Token::SingleQuotedString(text) => {
-            let value = Value::SingleQuotedString(text.clone());
+            let value = string_value(text.clone());
             let span = parser.next_token().span;
             Ok(Expr::TypedString(TypedString {
                 data_type: sqlparser::ast::DataType::Custom(ObjectName::from(parts), Vec::new()),

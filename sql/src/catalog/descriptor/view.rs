@@ -106,12 +106,24 @@ pub struct StoredQuery {
     pub text: String,
     #[serde(default)]
     pub relations: Vec<StoredRelation>,
-    /// User-defined types, collations and casts as (name as written, OID).
+    /// Types, collations, casts and the objects in `reg…` literals, under the keys of `catalog::bindings`.
     #[serde(default)]
     pub types: Vec<(String, Oid)>,
     /// Functions of the user, each by the place in the text where it is called.
     #[serde(default)]
     pub functions: Vec<(usize, Oid)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub row_types: Vec<StoredRowType>,
+}
+
+/// A row type whose fields a stored query or expression selects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredRowType {
+    pub oid: Oid,
+    /// Number and name of the attributes that it had.
+    pub fields: Vec<(i16, String)>,
+    /// Numbers of the attributes that are selected.
+    pub used: Vec<i16>,
 }
 
 /// A relation that a stored query reads.

@@ -155,7 +155,10 @@ pub(in crate::ddl) fn confirm(
     }
     let line = |d: &&Dependent| {
         let on = match d.on {
-            Some(on) => type_used(&names, d.object, on).unwrap_or_else(|| describe(&names, on)),
+            // A view relies on a constraint, a foreign key on its index.
+            Some(on) => type_used(&names, d.object, on)
+                .or_else(|| d.object.whole().and(constraint_of(&names, on)))
+                .unwrap_or_else(|| describe(&names, on)),
             None => String::new(),
         };
         format!("{} depends on {on}", describe(&names, d.object))

@@ -1,24 +1,27 @@
 //! Dependents whose kept text names an object: found by binding the text, if need be also without the object.
 
+use super::bound::{holder, holders};
 use super::{Bond, Object, stored_queries};
 use crate::bind::{
-    TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, binds_stored, kept_mentions,
+    TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, kept_mentions,
 };
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, PolicyCondition, TableDescriptor, TypeDefinition, domain_row, kept_function,
+    CatalogSnapshot, Descriptor, ExpressionOwner, PolicyCondition, domain_row, kept_function,
 };
+use crate::ddl::stored::StoredText;
 use crate::info::SessionInfo;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::oid::derived;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
+use std::borrow::Cow;
 
 /// What keeps a query or an expression that means nothing without an extension.
 pub(super) fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
     let mut without = catalog.clone();
     without.remove(oid);
     for (view, query) in stored_queries(catalog) {
-        if !binds_stored(&without, query) && binds_stored(catalog, query) {
+        if bind_view_neutrally(&without, query).is_err() && bind_view_neutrally(catalog, query).is_ok() {
             add(Object::Whole(view), Bond::Use);
         }
     }
@@ -45,13 +48,12 @@ pub(super) fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn Fn
             add(Object::Whole(whole), Bond::Use);
         }
     }
-    of_noted(catalog, oid, add);
     of_name(catalog, oid, add);
 }
 
 /// The views that were made with a cast, and the kept expressions that mean something else without it.
 pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    of_noted(catalog, cast, add);
+    super::bound::of_object(catalog, cast, add);
     let Some(Descriptor::Database(mut database)) =
         catalog.get(catalog.database).map(|found| (**found).clone())
     else {
@@ -78,7 +80,7 @@ pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn Fn
     of_texts(catalog, &calls, add);
 }
 
-/// What keeps an expression that names a type, or its array. `owner`: the object that makes the type.
+/// What keeps an expression that names a type or its array, with or without a binding. `owner`: the object that makes the type.
 pub(super) fn of_type_name(
     catalog: &CatalogSnapshot,
     owner: Oid,
@@ -124,18 +126,10 @@ fn conversions(mut expr: Expr) -> Vec<(CastKind, Oid)> {
     all
 }
 
-/// The views that have written down a collation or a cast.
-fn of_noted(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    let views =
-        stored_queries(catalog).filter(|(_, query)| query.types.iter().any(|(_, named)| *named == oid));
-    views.for_each(|(view, _)| add(Object::Whole(view), Bond::Use));
-}
-
-/// Whether a kept expression finds an object by its name.
-pub(in crate::ddl) fn is_named_in_expressions(catalog: &CatalogSnapshot, oid: Oid) -> bool {
-    let mut is_named = false;
-    of_name(catalog, oid, &mut |_, _| is_named = true);
-    is_named
+/// The defaults that are the next value of a sequence.
+pub(super) fn of_sequence(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let call = StoredText::nextval(oid);
+    holders(catalog, |text| text.contains(&*call)).into_iter().for_each(|user| add(user, Bond::Use));
 }
 
 /// What keeps an expression that means nothing without an object. The bodies of its functions do not count.
@@ -153,69 +147,26 @@ type Test<'t> = &'t dyn Fn(&str, TextKind<'_>) -> bool;
 
 /// What keeps an expression that a test takes.
 fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Object, Bond)) {
-    let add = &mut |user| add(user, Bond::Use);
-    for object in catalog.objects() {
+    for object in catalog.objects().filter(|object| object.any_expression(|_| true)) {
         let table = match &**object {
-            Descriptor::Index(index) => catalog.table(index.table),
-            _ => None,
+            Descriptor::Index(index) => catalog.table(index.table).map(Cow::Borrowed),
+            Descriptor::Type(ty) => catalog.domain(ty.oid).map(|domain| Cow::Owned(domain_row(domain.base))),
+            other => other.as_table(),
         };
-        let takes = |text: &Option<String>| text.iter().any(|text| test(text, TextKind::Value(table, None)));
-        match &**object {
-            Descriptor::Table(table) => of_table(table, test, add),
-            Descriptor::View(view)
-                if !view.triggers.is_empty() || view.columns.iter().any(|it| it.default.is_some()) =>
-            {
-                of_table(&view.as_table(), test, add);
-            }
-            Descriptor::Index(index)
-                if takes(&index.predicate) || index.columns.iter().any(|column| takes(&column.expr)) =>
-            {
-                add(Object::Whole(index.oid));
-            }
-            Descriptor::Function(function) if function.args.iter().any(|arg| takes(&arg.default)) => {
-                add(Object::Whole(function.oid));
-            }
-            Descriptor::Type(ty) => {
-                let TypeDefinition::Domain(domain) = &ty.definition else { continue };
-                if takes(&domain.default) {
-                    add(Object::Whole(ty.oid));
+        object.for_each_expression(&mut |owner, text| {
+            let passes = match (owner, table.as_deref()) {
+                (ExpressionOwner::Trigger(_), Some(table)) => test(text, TextKind::Trigger(table)),
+                (ExpressionOwner::Policy(oid), Some(table)) => {
+                    let policy = table.row_security.policies.iter().filter(|policy| policy.oid == oid);
+                    let mut conditions =
+                        policy.flat_map(|policy| policy.using().into_iter().chain(policy.check()));
+                    conditions.any(|it| it.text == text && test(text, TextKind::Policy(table, it.relations)))
                 }
-                let value = domain_row(domain.base);
-                let kind = TextKind::Value(Some(&value), None);
-                let checks = domain.checks.iter().filter(|check| test(&check.expr, kind));
-                checks.for_each(|check| add(Object::Constraint(ty.oid, check.oid)));
+                (_, table) => test(text, TextKind::Value(table, None)),
+            };
+            if passes {
+                add(holder(object.oid(), owner), Bond::Use);
             }
-            _ => {}
-        }
-    }
-}
-
-fn of_table(table: &TableDescriptor, test: Test<'_>, add: &mut dyn FnMut(Object)) {
-    let takes = |text: &String| test(text, TextKind::Value(Some(table), None));
-    for column in table.live_columns() {
-        if column.default.iter().any(takes) {
-            add(Object::Default(table.oid, column.number));
-        }
-        if column.generated.iter().any(takes) {
-            add(Object::Column(table.oid, column.number));
-        }
-    }
-    if table.partitioned.iter().flat_map(|key| &key.columns).flat_map(|part| &part.expr).any(takes) {
-        add(Object::Whole(table.oid));
-    }
-    let checks = table.checks.iter().filter(|check| takes(&check.expr));
-    checks.for_each(|check| add(Object::Constraint(table.oid, check.oid)));
-    let counted = table.statistics.iter().filter(|it| it.expressions.iter().any(takes));
-    counted.for_each(|it| add(Object::Statistics(table.oid, it.oid)));
-    for policy in &table.row_security.policies {
-        let mut conditions = policy.using().into_iter().chain(policy.check());
-        if conditions.any(|it| test(it.text, TextKind::Policy(table, it.relations))) {
-            add(Object::Policy(table.oid, policy.oid));
-        }
-    }
-    for trigger in &table.triggers {
-        if trigger.condition.iter().any(|text| test(text, TextKind::Trigger(table))) {
-            add(Object::Trigger(table.oid, trigger.oid));
-        }
+        });
     }
 }

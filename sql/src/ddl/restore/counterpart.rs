@@ -139,6 +139,7 @@ impl Counterparts<'_> {
         let mut fits = old.names == new.names;
         for (old, new) in old.fields.iter().zip(&new.fields) {
             fits = fits && self.is_same(old.ty, new.ty)?;
+            self.oids.add_field((derived::row_type(relation), old.number), new.number);
         }
         if fits { Ok(found) } else { Err(self.changed(object, "It has other attributes.".to_owned())) }
     }

@@ -3,8 +3,9 @@
 use crate::Oid;
 use crate::catalog::kept_text::KEPT_FUNCTION;
 use crate::catalog::{
-    CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
-    IndexDescriptor, StoredQuery, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor, UserCastMethod,
+    Bindings, CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
+    IndexDescriptor, StoredQuery, StoredRowType, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor,
+    UserCastMethod,
 };
 use crate::oid::derived;
 use crate::types::TypeRef;
@@ -12,27 +13,37 @@ use std::collections::{BTreeSet, HashMap};
 
 /// OIDs of the backup that are other ones here.
 #[derive(Default)]
-pub(super) struct Renumbering(HashMap<Oid, Oid>);
+pub(super) struct Renumbering {
+    oids: HashMap<Oid, Oid>,
+    fields: FieldNumbers,
+}
+
+/// The number here of an attribute, by row type and number in the backup.
+type FieldNumbers = HashMap<(Oid, i16), i16>;
 
 impl Renumbering {
     pub(super) fn add(&mut self, then: Oid, here: Oid) {
-        self.0.insert(then, here);
+        self.oids.insert(then, here);
+    }
+
+    pub(super) fn add_field(&mut self, then: (Oid, i16), here: i16) {
+        self.fields.insert(then, here);
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.oids.is_empty()
     }
 
     /// The row type of a relation follows the relation.
     pub(super) fn of(&self, then: Oid) -> Oid {
-        let known = |oid: Oid| self.0.get(&oid).copied();
+        let known = |oid: Oid| self.oids.get(&oid).copied();
         let of_row = || derived::relation_of_row_type(then).and_then(known).map(derived::row_type);
         let of_rows = || derived::relation_of_row_array(then).and_then(known).map(derived::row_array);
         known(then).or_else(of_row).or_else(of_rows).unwrap_or(then)
     }
 
     pub(super) fn apply(&self, object: &mut Descriptor) {
-        Visitor(&mut |oid| *oid = self.of(*oid)).object(object);
+        Visitor(&mut |oid| *oid = self.of(*oid), &self.fields).object(object);
     }
 }
 
@@ -42,11 +53,11 @@ pub(super) fn mentioned(objects: &[Descriptor]) -> BTreeSet<Oid> {
     let mut note = |oid: &mut Oid| {
         all.insert(*oid);
     };
-    objects.iter().for_each(|object| Visitor(&mut note).object(&mut object.clone()));
+    objects.iter().for_each(|object| Visitor(&mut note, &FieldNumbers::new()).object(&mut object.clone()));
     all
 }
 
-struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid));
+struct Visitor<'v>(&'v mut dyn FnMut(&mut Oid), &'v FieldNumbers);
 
 impl Visitor<'_> {
     fn all<'o>(&mut self, oids: impl IntoIterator<Item = &'o mut Oid>) {
@@ -181,6 +192,19 @@ impl Visitor<'_> {
         self.all(query.relations.iter_mut().map(|relation| &mut relation.oid));
         self.all(query.types.iter_mut().map(|(_, ty)| ty));
         self.all(query.functions.iter_mut().map(|(_, function)| function));
+        self.row_types(&mut query.row_types);
+    }
+
+    fn row_types(&mut self, all: &mut [StoredRowType]) {
+        for StoredRowType { oid, fields, used } in all {
+            if self.1.keys().any(|(ty, _)| ty == oid) {
+                let renumber =
+                    |number: &mut i16| self.1.get(&(*oid, *number)).map(|here| *number = *here).is_some();
+                fields.retain_mut(|(number, _)| renumber(number));
+                used.retain_mut(renumber);
+            }
+            self.all([oid]);
+        }
     }
 
     fn columns(&mut self, columns: &mut [Column]) {
@@ -201,9 +225,13 @@ impl Visitor<'_> {
         types.into_iter().for_each(|ty| self.all([&mut ty.oid, &mut ty.collation]));
     }
 
-    /// Kept texts name functions by OID, and a default its sequence (`StoredText::nextval`).
+    /// Kept texts have bindings, name functions by OID, and a default its sequence (`StoredText::nextval`).
     fn texts<'t>(&mut self, texts: impl IntoIterator<Item = &'t mut String>) {
         for text in texts {
+            let mut bindings = Bindings::of(text);
+            self.all(bindings.objects.iter_mut().map(|(_, oid)| oid));
+            self.row_types(&mut bindings.row_types);
+            bindings.attach_to(text);
             self.between(text, &format!("pg_catalog.\"{KEPT_FUNCTION}"), "\"");
             self.between(text, "nextval('", "'::regclass)");
         }

@@ -177,7 +177,7 @@ async fn renumbering(
             others.oids.add(oid, schema);
         } else if own.contains(&oid) || (oid >= Oid::FIRST_USER && !others.is_object(oid)) {
             fresh.push(oid);
-        } else {
+        } else if !own.contains(&then.defining_object(oid)) {
             others.find(oid)?;
         }
     }

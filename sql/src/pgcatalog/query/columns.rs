@@ -2,7 +2,7 @@
 //! tables have got new columns and new names since: both sides of USING keep one name, and no other column takes it. Where
 //! that needs other names than a relation gives, they stand in a list behind its alias.
 
-use crate::catalog::{Descriptor, StoredRelation};
+use crate::catalog::{CatalogSnapshot, Descriptor, StoredRelation};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Query};
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -65,9 +65,10 @@ impl Join {
 
 impl ColumnNames {
     /// `then`: the relations as they were when the query was written.
-    pub(super) fn of(query: &Query, then: &[StoredRelation]) -> ColumnNames {
+    pub(super) fn of(catalog: &CatalogSnapshot, query: &Query, then: &[StoredRelation]) -> ColumnNames {
         let is_bare = query.from.iter().any(|item| has_bare_column(query, item));
-        let mut naming = Naming { query, then, is_bare, reserved: vec![], done: ColumnNames::default() };
+        let mut naming =
+            Naming { catalog, query, then, is_bare, reserved: vec![], done: ColumnNames::default() };
         query.from.iter().for_each(|item| naming.reserve(item, &[]));
         for item in &query.from {
             naming.item(item, &[]);
@@ -116,6 +117,7 @@ struct Shown {
 }
 
 struct Naming<'q> {
+    catalog: &'q CatalogSnapshot,
     query: &'q Query,
     then: &'q [StoredRelation],
     /// A merged column is written without a range: then no name of USING may occur twice in the whole query.
@@ -221,7 +223,7 @@ impl Naming<'_> {
 
     fn leaf(&mut self, range: FromIndex, above: &[String]) -> Vec<Shown> {
         let entry = &self.query.ranges[range.0 as usize];
-        let today = today(entry);
+        let today = today(self.catalog, entry);
         let was_called = |number: i16, name: &String| {
             let then =
                 self.then.iter().filter(|known| Some(known.oid) == relation(entry).map(Descriptor::oid));
@@ -303,7 +305,7 @@ fn relation(entry: &FromEntry) -> Option<&Descriptor> {
 }
 
 /// Number and name of the columns that a range has today without a list behind its alias.
-fn today(entry: &FromEntry) -> Vec<(i16, String)> {
+fn today(catalog: &CatalogSnapshot, entry: &FromEntry) -> Vec<(i16, String)> {
     if let Some(table) = relation(entry).and_then(Descriptor::as_table) {
         return table.live_columns().map(|column| (column.number, column.name.clone())).collect();
     }
@@ -311,6 +313,20 @@ fn today(entry: &FromEntry) -> Vec<(i16, String)> {
     match &entry.kind {
         FromKind::Subquery { query, .. } => {
             numbers.zip(super::visible(query).map(|t| t.name.clone())).collect()
+        }
+        FromKind::Functions { calls, .. } => {
+            let mut written = entry.columns.iter().map(|column| (column.number, column.name.clone()));
+            let mut all = vec![];
+            for function in calls {
+                all.extend(written.by_ref().take(function.columns.len()));
+                // The fields that its row type has gained have no number in the range.
+                if let Some(row) = catalog.row_shape(function.call.ty.oid) {
+                    all.extend(
+                        row.names.iter().skip(function.columns.len()).map(|name| (0, name.to_string())),
+                    );
+                }
+            }
+            all.into_iter().chain(written).collect()
         }
         FromKind::Values(_) => numbers.map(|number| (number, format!("column{number}"))).collect(),
         _ => entry.columns.iter().map(|column| (column.number, column.name.clone())).collect(),

@@ -4,7 +4,7 @@ use super::{ColumnSource, RowCompiler, nothing};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::{Column, NEXTVAL};
 use crate::expr::{Compiled, compile};
-use crate::ir::{Expr, ExprKind};
+use crate::ir::{CastKind, Expr, ExprKind};
 use crate::plan::{PlanContext, sequence_calls};
 use crate::privilege::need::require_sequence;
 use crate::table::TableCodec;
@@ -104,10 +104,14 @@ pub(super) fn constant_null(ty: TypeRef) -> Result<Compiled> {
     compile(&Expr::constant(Datum::Null, ty), &|_| None)
 }
 
-/// `nextval('sequence'::regclass)` with a known sequence, possibly under a cast.
+/// `nextval('sequence'::regclass)` with a known sequence, possibly cast to a smaller integer.
 fn nextval_of(expr: &Expr) -> Option<Oid> {
     match &expr.kind {
-        ExprKind::Cast { arg, .. } => nextval_of(arg),
+        ExprKind::Cast { kind: CastKind::Function(_), arg, .. }
+            if matches!(expr.ty.oid, Oid::INT2 | Oid::INT4) =>
+        {
+            nextval_of(arg)
+        }
         ExprKind::Call { function, args, .. } if *function == NEXTVAL => match &args[..] {
             [argument] => regclass_of(argument),
             _ => None,

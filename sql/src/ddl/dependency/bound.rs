@@ -1,0 +1,90 @@
+//! Dependents whose stored query or expression is bound to an object or to a column.
+
+use super::{Bond, Object, stored_queries, tables};
+use crate::Oid;
+use crate::bind::{TextKind, bind_view_neutrally, kept_mentions, keys_relied_on};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyCondition, StoredRowType,
+};
+use crate::oid::derived;
+
+/// What goes when an expression of an object has to go.
+pub(super) fn holder(object: Oid, owner: ExpressionOwner) -> Object {
+    match owner {
+        ExpressionOwner::Object => Object::Whole(object),
+        ExpressionOwner::Default(column) => Object::Default(object, column),
+        ExpressionOwner::Generated(column) => Object::Column(object, column),
+        ExpressionOwner::Check(oid) => Object::Constraint(object, oid),
+        ExpressionOwner::Policy(oid) => Object::Policy(object, oid),
+        ExpressionOwner::Trigger(oid) => Object::Trigger(object, oid),
+        ExpressionOwner::Statistics(oid) => Object::Statistics(object, oid),
+    }
+}
+
+/// The holders of the expressions that pass a test.
+pub(super) fn holders(catalog: &CatalogSnapshot, test: impl Fn(&str) -> bool) -> Vec<Object> {
+    let mut found = vec![];
+    for object in catalog.objects() {
+        object.for_each_expression(&mut |owner, text| {
+            found.extend(test(text).then(|| holder(object.oid(), owner)))
+        });
+    }
+    found
+}
+
+/// What names an object, its row type or its array type.
+pub(super) fn of_object(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+    let names = |objects: &[(String, Oid)]| objects.iter().any(|(_, it)| catalog.defining_object(*it) == oid);
+    let views =
+        stored_queries(catalog).filter(|(_, query)| names(&query.types)).map(|(view, _)| Object::Whole(view));
+    views
+        .chain(holders(catalog, |text| names(&Bindings::of(text).objects)))
+        .for_each(|user| add(user, Bond::Use));
+}
+
+/// The views that group by a primary key and show other columns of its table.
+pub(super) fn of_primary_key(
+    catalog: &CatalogSnapshot,
+    key: &IndexDescriptor,
+    add: &mut dyn FnMut(Object, Bond),
+) {
+    for (view, query) in stored_queries(catalog) {
+        if query.relations.iter().any(|relation| relation.oid == key.table)
+            && bind_view_neutrally(catalog, query)
+                .is_ok_and(|bound| keys_relied_on(&bound).contains(&key.oid))
+        {
+            add(Object::Whole(view), Bond::Use);
+        }
+    }
+}
+
+/// The views and policies that read a column, and whatever selects it as a field of a row. The oldest comes first.
+pub(in crate::ddl) fn readers_of_column(
+    catalog: &CatalogSnapshot,
+    relation: Oid,
+    number: i16,
+) -> Vec<Object> {
+    let row_type = derived::row_type(relation);
+    let selects =
+        |all: &[StoredRowType]| all.iter().any(|row| row.oid == row_type && row.used.contains(&number));
+    let mut found = holders(catalog, |text| selects(&Bindings::of(text).row_types));
+    for (view, query) in stored_queries(catalog) {
+        if selects(&query.row_types)
+            || query.relations.iter().any(|it| it.oid == relation && it.used.contains(&number))
+        {
+            found.push(Object::Whole(view));
+        }
+    }
+    for table in tables(catalog) {
+        let reads = |PolicyCondition { text, relations }: PolicyCondition<'_>| {
+            let columns = || kept_mentions(catalog, text, TextKind::Policy(table, relations)).columns;
+            (table.oid == relation || relations.iter().any(|it| it.oid == relation))
+                && columns().iter().any(|used| (used.table, used.column) == (relation, number))
+        };
+        let policies = table.row_security.policies.iter();
+        let readers = policies.filter(|policy| policy.using().into_iter().chain(policy.check()).any(reads));
+        found.extend(readers.map(|policy| Object::Policy(table.oid, policy.oid)));
+    }
+    found.sort_by_key(|reader| std::cmp::Reverse(super::order(*reader)));
+    found
+}

@@ -1,0 +1,121 @@
+//! Calls of functions and operators, and the fields of what they return.
+
+use super::{Printer, Scope};
+use crate::Oid;
+use crate::bind::without_collation;
+use crate::ir::{CastKind, CteBody, Expr, ExprKind, FromKind, SPREAD};
+use crate::quote::quote_identifier;
+use crate::registry::{OperatorKind, OperatorRow, Registry};
+use crate::types::{Datum, record};
+
+impl<'a> Printer<'a> {
+    pub(super) fn call(&mut self, expr: &'a Expr, function: Oid, operator: Oid, args: &'a [Expr]) {
+        if let Some(row) = Registry::get().operator(operator) {
+            return self.operator(expr, row, args);
+        }
+        if let Some(value) = args.first().filter(|_| operator >= Oid::FIRST_USER) {
+            return self.cast(expr, CastKind::Function(function), value, true, true);
+        }
+        if self.xml(function, args) {
+            return;
+        }
+        if function == Oid::LARGE_OBJECT_DESCRIPTION {
+            self.text("obj_description(");
+            self.list(args, true);
+            return self.text(", 'pg_largeobject'::name)");
+        }
+        // The collation behind a text is told by the text.
+        let args = if without_collation(function) == function { args } else { &args[..1] };
+        self.text(&format!("{}(", self.function_name(function)));
+        self.arguments(function, args);
+        self.text(")");
+    }
+
+    fn operator(&mut self, expr: &'a Expr, row: &OperatorRow, args: &'a [Expr]) {
+        let name = self.names.operator_shown(row);
+        match (row.kind, args) {
+            // PostgreSQL's grammar folds the sign into a number.
+            (OperatorKind::Prefix, [Expr { kind: ExprKind::Const(Datum::Int4(number @ 1..)), .. }])
+                if name == "-" =>
+            {
+                self.constant(&Datum::Int4(-number), expr.ty, true);
+            }
+            (OperatorKind::Prefix, [arg]) => {
+                self.plain("(");
+                self.text(&format!("{name} "));
+                self.operand(arg, true, expr, true);
+                self.plain(")");
+            }
+            // Behind the operands may stand the collation that they meet under.
+            (_, [left, right, ..]) => self.infix(expr, left, &format!(" {name} "), right, false),
+            (_, args) => self.list(args, true),
+        }
+    }
+
+    /// The arguments of a function or an aggregate, with VARIADIC before an array that stands for several.
+    pub(in crate::pgcatalog) fn arguments(&mut self, function: Oid, args: &'a [Expr]) {
+        let Some((last, before)) = args.split_last() else { return };
+        let takes_array = match self.names.catalog.function(function) {
+            Some(own) => own.variadic && own.args.len() == args.len(),
+            None => Registry::get().proc(function).is_some_and(|row| {
+                !matches!(row.variadic, Oid::NONE | Oid::ANY) && row.args.len() == args.len()
+            }),
+        };
+        let array = match &last.kind {
+            ExprKind::Cast { arg, .. } if last.ty.oid == SPREAD => &**arg,
+            _ if takes_array => last,
+            _ => return self.list(args, true),
+        };
+        self.list(before, true);
+        self.text(if before.is_empty() { "VARIADIC " } else { ", VARIADIC " });
+        self.expr(array, true);
+    }
+
+    /// The names of the OUT parameters of a call's function.
+    pub(in crate::pgcatalog) fn out_names(&self, call: &Expr) -> Vec<&'a str> {
+        let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = call.kind else {
+            return vec![];
+        };
+        if let Some(own) = self.names.catalog.function(function) {
+            return own.columns.iter().map(|column| column.name.as_str()).collect();
+        }
+        let all = Registry::get()
+            .proc(function)
+            .into_iter()
+            .flat_map(|row| row.arg_modes.iter().zip(&row.arg_names));
+        all.filter(|(mode, _)| matches!(mode, 'o' | 'b' | 't')).map(|(_, name)| *name).collect()
+    }
+
+    pub(super) fn field_name(&self, row: &'a Expr, field: i16) -> String {
+        let shape = self.names.catalog.row_shape(row.ty.oid);
+        let known = shape.map(|shape| shape.names.clone()).or_else(|| record::names(row.ty.typmod));
+        let at = field as usize - 1;
+        known
+            .and_then(|names| names.get(at).map(|name| quote_identifier(name)))
+            .or_else(|| {
+                self.out_names(self.source_of(row).unwrap_or(row)).get(at).map(|name| quote_identifier(name))
+            })
+            .unwrap_or(format!("f{field}"))
+    }
+
+    /// The expression that computes a column of a subquery or of a WITH query.
+    fn source_of(&self, column: &Expr) -> Option<&'a Expr> {
+        let ExprKind::Column(column) = &column.kind else { return None };
+        let around = |up: u16| match self.scopes.iter().rev().nth(usize::from(up))? {
+            Scope::Query(query, ..) => Some(*query),
+            _ => None,
+        };
+        let source = match &around(column.levels_up)?.ranges.get(column.range.0 as usize)?.kind {
+            FromKind::Subquery { query, .. } => query,
+            FromKind::Cte { levels_up, index } => {
+                match &around(column.levels_up + levels_up)?.ctes.get(*index as usize)?.body {
+                    CteBody::Query(query) => query,
+                    CteBody::Modify(_) => return None,
+                }
+            }
+            _ => return None,
+        };
+        let mut targets = source.targets.iter().filter(|target| !target.junk);
+        targets.nth(usize::try_from(column.column - 1).ok()?).map(|target| &target.expr)
+    }
+}

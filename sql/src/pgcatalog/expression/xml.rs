@@ -1,0 +1,100 @@
+//! The forms of SQL/XML, from the internal calls that `bind::xml` makes of them.
+
+use super::Printer;
+use crate::Oid;
+use crate::ir::{Expr, ExprKind};
+use crate::quote::quote_identifier;
+use crate::registry::Registry;
+use crate::types::Datum;
+
+impl<'a> Printer<'a> {
+    /// Prints a call if it is one of these forms.
+    pub(super) fn xml(&mut self, function: Oid, args: &'a [Expr]) -> bool {
+        let Some(row) = Registry::get().proc(function) else { return false };
+        match (row.name, args) {
+            ("xml_element", [name, Expr { kind: ExprKind::Const(Datum::Int4(count)), .. }, rest @ ..]) => {
+                let Some((attributes, content)) = rest.split_at_checked(2 * count.unsigned_abs() as usize)
+                else {
+                    return false;
+                };
+                self.xml_node("XMLELEMENT", name, attributes, content);
+            }
+            ("xml_instruction", [name, content @ ..]) => self.xml_node("XMLPI", name, &[], content),
+            ("xml_forest", items) => self.xml_items("XMLFOREST(", items),
+            ("xml_concat", items) => self.function("XMLCONCAT", items),
+            ("xml_parse", [kind, value]) => {
+                self.enclosed(
+                    &format!("XMLPARSE({} ", word(kind).to_uppercase()),
+                    value,
+                    " STRIP WHITESPACE)",
+                );
+            }
+            ("xml_text", [kind, value]) => {
+                self.enclosed(&format!("XMLSERIALIZE({} ", word(kind).to_uppercase()), value, " AS text)");
+            }
+            ("xml_is_document", [value]) => self.enclosed("(", value, " IS DOCUMENT)"),
+            ("xml_root", [value, version, standalone]) => {
+                self.enclosed("XMLROOT(", value, ", VERSION ");
+                match version.kind {
+                    ExprKind::Const(Datum::Null) => self.text("NO VALUE"),
+                    _ => self.expr(version, false),
+                }
+                if !word(standalone).is_empty() {
+                    self.text(&format!(", STANDALONE {}", word(standalone).to_uppercase()));
+                }
+                self.text(")");
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn enclosed(&mut self, before: &str, value: &'a Expr, after: &str) {
+        self.text(before);
+        self.expr(value, true);
+        self.text(after);
+    }
+
+    fn xml_node(&mut self, form: &str, name: &Expr, attributes: &'a [Expr], content: &'a [Expr]) {
+        self.text(&format!("{form}(NAME {}", sql_name(word(name))));
+        if !attributes.is_empty() {
+            self.xml_items(", XMLATTRIBUTES(", attributes);
+        }
+        content.iter().for_each(|value| self.enclosed(", ", value, ""));
+        self.text(")");
+    }
+
+    /// `items` has names and values in turns.
+    fn xml_items(&mut self, start: &str, items: &'a [Expr]) {
+        for (at, pair) in items.chunks_exact(2).enumerate() {
+            self.enclosed(
+                if at > 0 { ", " } else { start },
+                &pair[1],
+                &format!(" AS {}", sql_name(word(&pair[0]))),
+            );
+        }
+        self.text(")");
+    }
+}
+
+/// A name or key word that the binder has made an argument.
+fn word(constant: &Expr) -> &str {
+    match &constant.kind {
+        ExprKind::Const(Datum::Text(text)) => text,
+        _ => "",
+    }
+}
+
+/// The identifier for an XML name, in which `_x0020_` stands for a character.
+fn sql_name(mut xml: &str) -> String {
+    let mut name = String::new();
+    while let Some((before, rest)) = xml.split_once("_x")
+        && let Some((digits, rest)) = rest.split_once('_')
+        && let Some(escaped) = u32::from_str_radix(digits, 16).ok().and_then(char::from_u32)
+    {
+        name.push_str(before);
+        name.push(escaped);
+        xml = rest;
+    }
+    quote_identifier(&(name + xml))
+}
