@@ -72,7 +72,7 @@ pub(crate) use coerce::is_polymorphic;
 pub(crate) use collation::{collated, no_collation, output_type};
 pub(crate) use group::keys_relied_on;
 pub(crate) use implied::{conjuncts_of, is_implied};
-pub(crate) use language::{with_language, without_collation};
+pub(crate) use language::{call_collation, call_types, with_language, without_collation};
 pub(crate) use mention::{Mentions, TextKind, kept_mentions, mentions};
 pub use names::Names;
 pub(crate) use names::function::shown as function_shown;
@@ -115,6 +115,8 @@ pub struct ParamTypes {
     /// What they are called: the variables of PL/pgSQL.
     names: Vec<NamedParam>,
     conflict: NameConflict,
+    /// The collations of the first parameters; only linguistic ones count.
+    collations: Vec<Oid>,
 }
 
 /// What a name means that is a parameter's and a column's.
@@ -152,7 +154,7 @@ impl ParamTypes {
     /// Parameters that a statement may also find by name.
     pub fn named(params: Vec<NamedParam>) -> ParamTypes {
         let types = params.iter().map(|param| param.ty).collect();
-        ParamTypes { types, names: params, conflict: NameConflict::Refused }
+        ParamTypes { types, names: params, ..Default::default() }
     }
 
     /// The arguments of a function in SQL: columns go before those of their names.

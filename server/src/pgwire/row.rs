@@ -52,7 +52,7 @@ fn put_value(out: &mut Vec<u8>, value: &Datum, column: &OutputColumn, format: Fo
     out.extend_from_slice(&[0; 4]);
     match format {
         Format::Text => run::output(column.ty.oid, value, info, out),
-        Format::Binary => run::send(column.ty.oid, value, out),
+        Format::Binary => run::send(column.ty.oid, value, info, out),
     }
     let length = (out.len() - from - 4) as u32;
     out[from..from + 4].copy_from_slice(&length.to_be_bytes());

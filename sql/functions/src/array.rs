@@ -126,7 +126,7 @@ fn dimension(args: &[Datum]) -> Result<Option<ArrayDim>> {
     Ok(usize::try_from(i64::from(number) - 1).ok().and_then(|at| array.dims.get(at)).copied())
 }
 
-fn position(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn position(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
     if array.dims.len() > 1 {
         return Err(SqlError::new(
@@ -148,11 +148,11 @@ fn position(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     };
     // The items come first: behind the last one there may be no further number.
     let mut places = array.items.iter().zip(first..).filter(|(_, at)| *at >= start);
-    let found = places.find(|(item, _)| same(array.element, item, &args[1]));
+    let found = places.find(|(item, _)| same(cx, array.element, item, &args[1]));
     Ok(found.map_or(Datum::Null, |(_, at)| Datum::Int4(at)))
 }
 
-fn positions(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn positions(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
     if array.dims.len() > 1 {
         return Err(SqlError::new(
@@ -161,16 +161,16 @@ fn positions(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         ));
     }
     let places = array.items.iter().zip(lower(array)..);
-    let found = places.filter(|(item, _)| same(array.element, item, &args[1]));
+    let found = places.filter(|(item, _)| same(cx, array.element, item, &args[1]));
     Ok(Datum::array(Oid::INT4, found.map(|(_, at)| Datum::Int4(at)).collect()))
 }
 
 /// IS NOT DISTINCT FROM.
-fn same(element: Oid, a: &Datum, b: &Datum) -> bool {
-    a.is_null() == b.is_null() && compare(element, a, b).is_eq()
+fn same(cx: &KernelContext<'_>, element: Oid, a: &Datum, b: &Datum) -> bool {
+    a.is_null() == b.is_null() && compare(cx.io().base_of(element), a, b).is_eq()
 }
 
-fn remove(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn remove(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
     if array.dims.len() > 1 {
         return Err(SqlError::new(
@@ -179,14 +179,14 @@ fn remove(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         ));
     }
     let kept: Vec<_> =
-        array.items.iter().filter(|item| !same(array.element, item, &args[1])).cloned().collect();
+        array.items.iter().filter(|item| !same(cx, array.element, item, &args[1])).cloned().collect();
     with_items(array, lower(array), kept)
 }
 
-fn replace(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Array(array) = &args[0] else { return Ok(Datum::Null) };
     let swap = |item: &Datum| {
-        if same(array.element, item, &args[1]) { args[2].clone() } else { item.clone() }
+        if same(cx, array.element, item, &args[1]) { args[2].clone() } else { item.clone() }
     };
     let items = array.items.iter().map(swap).collect();
     Ok(Datum::Array(Arc::new(ArrayValue { element: array.element, dims: array.dims.clone(), items })))
@@ -200,7 +200,8 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         Some(shown) => Some(text(shown)?),
     };
     let io: Io<'_> = cx.io();
-    let shown = |item: &Datum| io.to_text(array.element, item).or_else(|| null.map(str::to_owned));
+    let shown =
+        |item: &Datum| io.to_text(io.base_of(array.element), item).or_else(|| null.map(str::to_owned));
     let parts: Vec<_> = array.items.iter().filter_map(shown).collect();
     Ok(Datum::text(parts.join(delimiter)))
 }

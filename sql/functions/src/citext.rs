@@ -49,8 +49,8 @@ fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// Null for a part that is not there.
-fn split_part(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let parts = regexp::split(&[args[0].clone(), literal(&args[1])?, Datum::text("i")], "split_part")?;
+fn split_part(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let parts = regexp::split(cx, &[args[0].clone(), literal(&args[1])?, Datum::text("i")], "split_part")?;
     let place = usize::try_from(int4(&args[2])?).ok().and_then(|n| n.checked_sub(1));
     Ok(place.and_then(|at| parts.get(at).cloned()).unwrap_or(Datum::Null))
 }
@@ -90,8 +90,8 @@ pub(crate) const TABLE: Table = &[
     }),
     ("citext_regexp_match", |cx, args| regexp::regexp_match(cx, &ignoring_case(args, 2)?)),
     ("citext_regexp_replace", |cx, args| regexp::replace_with_options(cx, &ignoring_case(args, 3)?)),
-    ("citext_regexp_split_to_array", |_, args| {
-        Ok(Datum::array(Oid::TEXT, regexp::split(&ignoring_case(args, 2)?, "regexp_split_to_array")?))
+    ("citext_regexp_split_to_array", |cx, args| {
+        Ok(Datum::array(Oid::TEXT, regexp::split(cx, &ignoring_case(args, 2)?, "regexp_split_to_array")?))
     }),
     ("citext_replace", replace),
     ("citext_split_part", split_part),
@@ -99,8 +99,8 @@ pub(crate) const TABLE: Table = &[
     ("citext_translate", translate),
 ];
 
-fn split_to_table(_: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
-    Ok(super::set::rows(regexp::split(&ignoring_case(args, 2)?, "regexp_split_to_table")?))
+fn split_to_table(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
+    Ok(super::set::rows(regexp::split(cx, &ignoring_case(args, 2)?, "regexp_split_to_table")?))
 }
 
 pub(crate) const SETS: SetTable = &[

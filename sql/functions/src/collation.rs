@@ -13,21 +13,24 @@ use icu_casemap::options::TitlecaseOptions;
 use icu_casemap::{CaseMapper, TitlecaseMapper};
 use memchr::memchr;
 use sql_types::registry::Registry;
-use sql_types::types::{Datum, order};
+use sql_types::types::{ArrayValue, Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 use unicode_segmentation::UnicodeSegmentation;
 
 /// The language of a collation; `None`: it goes by bytes. 42704 when there is no such collation.
 fn language(cx: &KernelContext<'_>, collation: Oid) -> Result<Option<Arc<Language>>> {
+    locale(cx, collation)?.map(Language::of).transpose()
+}
+
+pub(super) fn locale<'c>(cx: &KernelContext<'c>, collation: Oid) -> Result<Option<&'c str>> {
     let missing = || {
         SqlError::new(SqlState::UNDEFINED_OBJECT, format!("collation with OID {collation} does not exist"))
     };
-    let locale = match Registry::get().collation(collation) {
+    Ok(match Registry::get().collation(collation) {
         Some(row) => row.locale,
         None => cx.caller.collation_locale(collation).ok_or_else(missing)?,
-    };
-    locale.map(Language::of).transpose()
+    })
 }
 
 /// `collation_key(text, collation)`.
@@ -35,8 +38,31 @@ fn key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     key_of(cx, cx.arg_type(0), &args[0], oid(&args[1])?)
 }
 
-/// The key of a text of type `ty`.
+/// The key of an array of texts: the elements in turn, nulls last, then the dimensions and their lower bounds.
+fn array_key(cx: &KernelContext<'_>, array: &ArrayValue, collation: Oid) -> Result<Datum> {
+    const END: u8 = 0;
+    const TEXT: u8 = 1;
+    const NULL: u8 = 2;
+    let mut key = vec![];
+    for item in &array.items {
+        key.push(if item.is_null() { NULL } else { TEXT });
+        if !item.is_null() {
+            key.extend_from_slice(bytes(&key_of(cx, array.element, item, collation)?)?);
+            key.push(END);
+        }
+    }
+    key.extend([END, array.dims.len() as u8]);
+    for number in array.dims.iter().map(|dim| dim.len).chain(array.dims.iter().map(|dim| dim.lower)) {
+        key.extend((number ^ i32::MIN).to_be_bytes());
+    }
+    Ok(Datum::Bytes(key.into()))
+}
+
+/// The key of a text of type `ty`, or of an array of texts.
 fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Result<Datum> {
+    if let Datum::Array(array) = value {
+        return array_key(cx, array, collation);
+    }
     let value = text(value)?;
     let value = if ty == Oid::BPCHAR { order::trim_blanks(value) } else { value };
     let mut key = Vec::with_capacity(value.len() * 3 + 8);
@@ -102,7 +128,7 @@ fn lower(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// `value ILIKE pattern`.
-fn matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+pub(super) fn matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
     let [value, pattern] = [0, 1].map(|at: usize| lower(cx, &[args[at].clone(), args[2].clone()]));
     like(text(&value?)?, text(&pattern?)?)
 }

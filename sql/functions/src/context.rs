@@ -47,6 +47,8 @@ pub struct KernelContext<'a> {
     pub result: Oid,
     /// The columns that FROM makes of the row that a function answers; empty elsewhere.
     pub columns: &'a [(String, TypeRef)],
+    /// The collation of the arguments, if it may be a linguistic one.
+    pub collation: Option<Oid>,
 }
 
 impl KernelContext<'_> {

@@ -76,15 +76,18 @@ pub fn like(value: &str, pattern: &str) -> Result<bool> {
     like_bytes(value.as_bytes(), pattern.as_bytes(), character_width)
 }
 
-fn like_args(args: &[Datum]) -> Result<bool> {
+fn like_args(_: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
     like(text(&args[0])?, text(&args[1])?)
 }
 
-fn ilike_args(args: &[Datum]) -> Result<bool> {
+fn ilike_args(cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
+    if let Some(collation) = cx.collation {
+        return super::collation::matches(cx, &[args[0].clone(), args[1].clone(), Datum::Oid(collation)]);
+    }
     like(&text(&args[0])?.to_ascii_lowercase(), &text(&args[1])?.to_ascii_lowercase())
 }
 
-fn bytea_like(args: &[Datum]) -> Result<bool> {
+fn bytea_like(_: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
     like_bytes(bytes(&args[0])?, bytes(&args[1])?, |_| 1)
 }
 
@@ -150,13 +153,13 @@ fn like_escape_bytea(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 macro_rules! test {
     ($yes:literal, $no:literal, $of:expr) => {
         [
-            ($yes, |_, args| {
-                let of: fn(&[Datum]) -> Result<bool> = $of;
-                Ok(Datum::Bool(of(args)?))
+            ($yes, |cx, args| {
+                let of: fn(&KernelContext<'_>, &[Datum]) -> Result<bool> = $of;
+                Ok(Datum::Bool(of(cx, args)?))
             }),
-            ($no, |_, args| {
-                let of: fn(&[Datum]) -> Result<bool> = $of;
-                Ok(Datum::Bool(!of(args)?))
+            ($no, |cx, args| {
+                let of: fn(&KernelContext<'_>, &[Datum]) -> Result<bool> = $of;
+                Ok(Datum::Bool(!of(cx, args)?))
             }),
         ]
     };

@@ -1,12 +1,34 @@
 //! Functions over regular expressions: the operators, `regexp_…`, `substring`, SIMILAR TO.
 
 use super::args::{int4, invalid, text};
+use super::collation::locale;
 use super::set::{Rows, SetTable};
 use super::{KernelContext, Table};
-use sql_types::regex::{Flags, Regex, Span};
+use sql_types::regex::{Alphabet, Flags, Regex, Span};
+use sql_types::registry::ProcRow;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
+
+/// Whether a function matches a regular expression or an ILIKE pattern, and so reads `KernelContext::collation`.
+pub fn takes_pattern(function: &ProcRow) -> bool {
+    match function.name {
+        "substring" => function.args.get(1) == Some(&Oid::TEXT),
+        "replace" | "split_part" => function.args.first() == Some(&Oid::CITEXT),
+        name => name.contains("regex") || name.ends_with("iclike") || name.ends_with("icnlike"),
+    }
+}
+
+fn alphabet(cx: &KernelContext<'_>) -> Result<Alphabet> {
+    Ok(match cx.collation {
+        Some(collation) if locale(cx, collation)?.is_some() => Alphabet::Unicode,
+        _ => Alphabet::Ascii,
+    })
+}
+
+fn compile(cx: &KernelContext<'_>, pattern: &Datum, flags: Flags) -> Result<Arc<Regex>> {
+    Regex::compile(text(pattern)?, Flags { alphabet: alphabet(cx)?, ..flags })
+}
 
 /// A pattern with an options argument, where `g` is read apart.
 struct Options {
@@ -35,8 +57,8 @@ fn options_without_global(letters: Option<&Datum>, function: &str) -> Result<Fla
     Ok(found.flags)
 }
 
-fn matches(args: &[Datum], ignore_case: bool) -> Result<bool> {
-    Regex::compile(text(&args[1])?, Flags { ignore_case, ..Flags::default() })?.is_match(text(&args[0])?)
+fn matches(cx: &KernelContext<'_>, args: &[Datum], ignore_case: bool) -> Result<bool> {
+    compile(cx, &args[1], Flags { ignore_case, ..Flags::default() })?.is_match(text(&args[0])?)
 }
 
 /// The matches of a text from a place on, left to right; an empty one moves the search by a character.
@@ -106,9 +128,9 @@ fn part(text: &str, span: Option<Span>) -> Datum {
 }
 
 /// `substring(text from pattern)`: the first group, or the whole match without one.
-fn substring(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn substring(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = text(&args[0])?;
-    let regex = Regex::compile(text(&args[1])?, Flags::default())?;
+    let regex = compile(cx, &args[1], Flags::default())?;
     let Some(groups) = regex.find_at(value, 0)? else { return Ok(Datum::Null) };
     Ok(part(value, groups[usize::from(groups.len() > 1)]))
 }
@@ -119,7 +141,7 @@ pub(super) fn substring_similar(cx: &KernelContext<'_>, args: &[Datum]) -> Resul
     substring(cx, &[args[0].clone(), Datum::text(pattern)])
 }
 
-pub(super) fn regexp_match(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn regexp_match(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let flags = options_without_global(args.get(2), "regexp_match").map_err(|e| {
         if e.message().contains("global") {
             e.with_hint("Use the regexp_matches function instead.")
@@ -128,26 +150,26 @@ pub(super) fn regexp_match(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datu
         }
     })?;
     let value = text(&args[0])?;
-    let found = Regex::compile(text(&args[1])?, flags)?.find_at(value, 0)?;
+    let found = compile(cx, &args[1], flags)?.find_at(value, 0)?;
     Ok(found.map_or(Datum::Null, |groups| as_array(value, &groups)))
 }
 
-pub(super) fn regexp_matches(_: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
+pub(super) fn regexp_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
     let options = options(args.get(2).map(text).transpose()?.unwrap_or(""))?;
     let value = text(&args[0])?;
-    let found = Matches::new(Regex::compile(text(&args[1])?, options.flags)?, value, 0);
+    let found = Matches::new(compile(cx, &args[1], options.flags)?, value, 0);
     let limit = if options.global { usize::MAX } else { 1 };
     let rows = found.take(limit).map(|found| Ok(as_array(value, &found?.1))).collect::<Result<Vec<_>>>()?;
     Ok(super::set::rows(rows))
 }
 
 /// The parts between matches. An empty match splits only inside the text, and never right behind another match.
-pub(super) fn split(args: &[Datum], function: &str) -> Result<Vec<Datum>> {
+pub(super) fn split(cx: &KernelContext<'_>, args: &[Datum], function: &str) -> Result<Vec<Datum>> {
     let flags = options_without_global(args.get(2), function)?;
     let value = text(&args[0])?;
     let mut parts = Vec::new();
     let mut from = 0;
-    for found in Matches::new(Regex::compile(text(&args[1])?, flags)?, value, 0) {
+    for found in Matches::new(compile(cx, &args[1], flags)?, value, 0) {
         let ((start, end), _) = found?;
         if start < value.len() && end > from {
             parts.push(Datum::text(&value[from..start]));
@@ -158,12 +180,12 @@ pub(super) fn split(args: &[Datum], function: &str) -> Result<Vec<Datum>> {
     Ok(parts)
 }
 
-fn count(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn count(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let start = at_least(args, 2, 1, "start", 1)?;
     let flags = options_without_global(args.get(3), "regexp_count")?;
     let value = text(&args[0])?;
     let mut count = 0;
-    for found in Matches::new(Regex::compile(text(&args[1])?, flags)?, value, place(value, start)) {
+    for found in Matches::new(compile(cx, &args[1], flags)?, value, place(value, start)) {
         found?;
         count += 1;
     }
@@ -181,7 +203,7 @@ fn nth(regex: &Arc<Regex>, value: &str, start: i32, n: i32, group: i32) -> Resul
     Ok(groups.get(group as usize).copied().flatten())
 }
 
-fn instr(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn instr(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let start = at_least(args, 2, 1, "start", 1)?;
     let n = at_least(args, 3, 1, "n", 1)?;
     let end = at_least(args, 4, 0, "endoption", 0)?;
@@ -191,37 +213,37 @@ fn instr(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let group = at_least(args, 6, 0, "subexpr", 0)?;
     let flags = options_without_global(args.get(5), "regexp_instr")?;
     let value = text(&args[0])?;
-    let span = nth(&Regex::compile(text(&args[1])?, flags)?, value, start, n, group)?;
+    let span = nth(&compile(cx, &args[1], flags)?, value, start, n, group)?;
     Ok(Datum::Int4(
         span.map_or(0, |(from, to)| value[..if end == 1 { to } else { from }].chars().count() as i32 + 1),
     ))
 }
 
-fn substr(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn substr(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let start = at_least(args, 2, 1, "start", 1)?;
     let n = at_least(args, 3, 1, "n", 1)?;
     let group = at_least(args, 5, 0, "subexpr", 0)?;
     let flags = options_without_global(args.get(4), "regexp_substr")?;
     let value = text(&args[0])?;
-    Ok(part(value, nth(&Regex::compile(text(&args[1])?, flags)?, value, start, n, group)?))
+    Ok(part(value, nth(&compile(cx, &args[1], flags)?, value, start, n, group)?))
 }
 
-fn like(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn like(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let flags = options_without_global(args.get(2), "regexp_like")?;
-    Regex::compile(text(&args[1])?, flags)?.is_match(text(&args[0])?).map(Datum::Bool)
+    compile(cx, &args[1], flags)?.is_match(text(&args[0])?).map(Datum::Bool)
 }
 
-pub(super) fn replace_with_options(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn replace_with_options(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let letters = args.get(3).map(text).transpose()?.unwrap_or("");
-    Replacer::new(text(&args[1])?, text(&args[2])?, letters)?.replaced(text(&args[0])?, 0)
+    Replacer::over(alphabet(cx)?, text(&args[1])?, text(&args[2])?, letters)?.replaced(text(&args[0])?, 0)
 }
 
 /// `regexp_replace(text, pattern, replacement, start [, n [, flags]])`; n = 0 replaces every match.
-fn replace_from(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+fn replace_from(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let start = at_least(args, 3, 1, "start", 1)?;
     let n = at_least(args, 4, 0, "n", 1)?;
     let options = options(args.get(5).map(text).transpose()?.unwrap_or(""))?;
-    let (value, regex) = (text(&args[0])?, Regex::compile(text(&args[1])?, options.flags)?);
+    let (value, regex) = (text(&args[0])?, compile(cx, &args[1], options.flags)?);
     let only = (n > 0).then_some(n);
     Replacer { regex, replacement: text(&args[2])?, only, groups: vec![] }
         .replaced(value, place(value, start))
@@ -237,15 +259,19 @@ pub struct Replacer<'a> {
 }
 
 impl<'a> Replacer<'a> {
-    /// Fails on a malformed pattern and on a letter that is no option.
+    /// For collation C. Fails on a malformed pattern and on a letter that is no option.
     pub fn new(pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
+        Replacer::over(Alphabet::Ascii, pattern, replacement, letters)
+    }
+
+    fn over(alphabet: Alphabet, pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
         if letters.starts_with(|c: char| c.is_ascii_digit()) {
             return Err(invalid(format!("invalid regular expression option: \"{}\"", &letters[..1])).with_hint(
                 "If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.",
             ));
         }
         let Options { flags, global } = options(letters)?;
-        let regex = Regex::compile(pattern, flags)?;
+        let regex = Regex::compile(pattern, Flags { alphabet, ..flags })?;
         Ok(Replacer { regex, replacement, only: (!global).then_some(1), groups: vec![] })
     }
 
@@ -362,14 +388,14 @@ fn similar_escape(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(crate) const TABLE: Table = &[
-    ("textregexeq", |_, args| matches(args, false).map(Datum::Bool)),
-    ("textregexne", |_, args| matches(args, false).map(|found| Datum::Bool(!found))),
-    ("texticregexeq", |_, args| matches(args, true).map(Datum::Bool)),
-    ("texticregexne", |_, args| matches(args, true).map(|found| Datum::Bool(!found))),
-    ("nameregexeq", |_, args| matches(args, false).map(Datum::Bool)),
-    ("nameregexne", |_, args| matches(args, false).map(|found| Datum::Bool(!found))),
-    ("nameicregexeq", |_, args| matches(args, true).map(Datum::Bool)),
-    ("nameicregexne", |_, args| matches(args, true).map(|found| Datum::Bool(!found))),
+    ("textregexeq", |cx, args| matches(cx, args, false).map(Datum::Bool)),
+    ("textregexne", |cx, args| matches(cx, args, false).map(|found| Datum::Bool(!found))),
+    ("texticregexeq", |cx, args| matches(cx, args, true).map(Datum::Bool)),
+    ("texticregexne", |cx, args| matches(cx, args, true).map(|found| Datum::Bool(!found))),
+    ("nameregexeq", |cx, args| matches(cx, args, false).map(Datum::Bool)),
+    ("nameregexne", |cx, args| matches(cx, args, false).map(|found| Datum::Bool(!found))),
+    ("nameicregexeq", |cx, args| matches(cx, args, true).map(Datum::Bool)),
+    ("nameicregexne", |cx, args| matches(cx, args, true).map(|found| Datum::Bool(!found))),
     ("textregexsubstr", substring),
     ("textregexreplace_noopt", replace_with_options),
     ("textregexreplace", replace_with_options),
@@ -378,9 +404,11 @@ pub(crate) const TABLE: Table = &[
     ("textregexreplace_extended_no_n", replace_from),
     ("regexp_match", regexp_match),
     ("regexp_match_no_flags", regexp_match),
-    ("regexp_split_to_array", |_, args| Ok(Datum::array(Oid::TEXT, split(args, "regexp_split_to_array")?))),
-    ("regexp_split_to_array_no_flags", |_, args| {
-        Ok(Datum::array(Oid::TEXT, split(args, "regexp_split_to_array")?))
+    ("regexp_split_to_array", |cx, args| {
+        Ok(Datum::array(Oid::TEXT, split(cx, args, "regexp_split_to_array")?))
+    }),
+    ("regexp_split_to_array_no_flags", |cx, args| {
+        Ok(Datum::array(Oid::TEXT, split(cx, args, "regexp_split_to_array")?))
     }),
     ("regexp_count", count),
     ("regexp_count_no_flags", count),
@@ -406,6 +434,8 @@ pub(crate) const TABLE: Table = &[
 pub(crate) const SETS: SetTable = &[
     ("regexp_matches", regexp_matches),
     ("regexp_matches_no_flags", regexp_matches),
-    ("regexp_split_to_table", |_, args| Ok(super::set::rows(split(args, "regexp_split_to_table")?))),
-    ("regexp_split_to_table_no_flags", |_, args| Ok(super::set::rows(split(args, "regexp_split_to_table")?))),
+    ("regexp_split_to_table", |cx, args| Ok(super::set::rows(split(cx, args, "regexp_split_to_table")?))),
+    ("regexp_split_to_table_no_flags", |cx, args| {
+        Ok(super::set::rows(split(cx, args, "regexp_split_to_table")?))
+    }),
 ];

@@ -50,7 +50,7 @@ impl Caller for Nobody {
 
 pub(crate) fn context(args: &[Oid], result: Oid) -> KernelContext<'_> {
     static NOBODY: LazyLock<Nobody> = LazyLock::new(Nobody::default);
-    KernelContext { caller: &*NOBODY, fmt: &NOBODY.format, args, result, columns: &[] }
+    KernelContext { caller: &*NOBODY, fmt: &NOBODY.format, args, result, columns: &[], collation: None }
 }
 
 /// Calls a function by signature with arguments in text form; the answer in text form, or the

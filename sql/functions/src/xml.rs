@@ -67,7 +67,8 @@ fn shown(cx: &KernelContext<'_>, ty: Oid, value: &Datum, escapes: bool) -> Resul
     if let Datum::Array(array) = value {
         let mut out = String::new();
         for item in array.items.iter().filter(|item| !item.is_null()) {
-            let _ = write!(out, "<element>{}</element>", shown(cx, array.element, item, true)?);
+            let _ =
+                write!(out, "<element>{}</element>", shown(cx, cx.io().base_of(array.element), item, true)?);
         }
         return Ok(out);
     }

@@ -4,9 +4,9 @@ use super::Binder;
 use super::coerce::place;
 use super::resolve::Candidate;
 use super::scope::Clause;
-use super::walk::{any, find, same};
+use super::walk::{any, children, same, walk_deep};
 use crate::catalog::FunctionDescriptor;
-use crate::ir::{Aggregate, Expr, ExprKind, Offset, SortKey, WindowCall};
+use crate::ir::{Aggregate, Expr, ExprKind, FromKind, Offset, SortKey, WindowCall};
 use crate::registry::{AggregateKind, ProcRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
@@ -32,16 +32,49 @@ impl Callee<'_> {
 impl Binder<'_> {
     /// GROUPING(…); `check_grouping` says whether its arguments are grouped by.
     pub(super) fn grouping(&mut self, args: Vec<Expr>, at: Offset) -> Result<Expr> {
-        if let Some(clause) = self.clause.refuses_aggregates() {
-            let message = format!("grouping operations are not allowed in {clause}");
-            return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
-        }
         if args.len() > 31 {
             let message = "GROUPING must have fewer than 32 arguments";
             return Err(place(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, message), at));
         }
-        self.level().has_aggregates = true;
-        Ok(Expr::new(ExprKind::Grouping(args), self.ty(Oid::INT4)).with_at(at))
+        let call = Expr::new(ExprKind::Grouping(args), self.ty(Oid::INT4)).with_at(at);
+        self.assign_to_level(call, "grouping operations")
+    }
+
+    /// Makes the query that a call belongs to an aggregating one: 42803 if its current clause takes no aggregates.
+    fn assign_to_level(&mut self, call: Expr, what: &str) -> Result<Expr> {
+        let refuse = |message: String, at| Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
+        let up = aggregate_level(&call).unwrap_or(0);
+        if let Some(inner) = children(&call).into_iter().find_map(|arg| self.find_aggregate(arg, up)) {
+            return refuse("aggregate function calls cannot be nested".into(), inner.at);
+        }
+        if reads_cte_below(&call, up) {
+            let message = "outer-level aggregate cannot use a nested CTE";
+            return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), call.at));
+        }
+        let level = self.levels.iter_mut().rev().nth(up.into());
+        let level = level.ok_or_else(|| SqlError::internal("an aggregate outside of any query"))?;
+        let clause = if up == 0 { Some(self.clause) } else { level.subquery_clause };
+        if let Some(clause) =
+            clause.map_or(Some("FROM clause of their own query level"), Clause::refuses_aggregates)
+        {
+            return refuse(format!("{what} are not allowed in {clause}"), call.at);
+        }
+        level.has_aggregates = true;
+        level.has_aggregates_in_subqueries |= up > 0;
+        Ok(call)
+    }
+
+    /// An aggregate in `expr` that belongs to the query `up` levels out.
+    pub(super) fn find_aggregate<'e>(&self, expr: &'e Expr, up: u16) -> Option<&'e Expr> {
+        // An aggregate over the arguments of an inlined function only looks like the caller's.
+        let in_subqueries = self.levels.iter().rev().nth(up.into())?.has_aggregates_in_subqueries;
+        let mut found = None;
+        walk_deep(expr, &mut |e, depth| {
+            if (depth == 0 || in_subqueries) && aggregate_level(e) == Some(up + depth) {
+                found.get_or_insert(e);
+            }
+        });
+        found
     }
 
     pub(super) fn aggregate(
@@ -59,15 +92,6 @@ impl Binder<'_> {
             return Err(place(error, at));
         }
         if !windowed {
-            if let Some(place_name) = self.clause.refuses_aggregates() {
-                let message = format!("aggregate functions are not allowed in {place_name}");
-                return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
-            }
-            let nested = |e: &Expr| matches!(e.kind, ExprKind::Aggregate(_));
-            if let Some(inner) = values.iter().find_map(|v| find(v, &nested)) {
-                let message = "aggregate function calls cannot be nested";
-                return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), inner.at));
-            }
             let is_window = |e: &Expr| matches!(e.kind, ExprKind::Window(_));
             if values.iter().any(|v| any(v, &is_window)) {
                 let message = "aggregate function calls cannot contain window function calls";
@@ -85,19 +109,12 @@ impl Binder<'_> {
             Some(filter) => Some(self.condition(Clause::Filter, "FILTER", filter)?),
             None => None,
         };
-        let reads = |up: bool| {
-            let reads = move |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if (c.levels_up > 0) == up);
-            args.iter().chain(&filter).any(|v| any(v, &reads))
-        };
-        if !windowed && reads(true) && !reads(false) {
-            return Err(place(SqlError::not_built("an outer-level aggregate in a subquery"), at));
+        if row.oid >= Oid::FIRST_USER {
+            self.pass_collation(&mut args);
         }
         let ty = self.base_type(self.ty(result));
         if let Some(over) = &call.over {
-            if shape.distinct {
-                let message = "DISTINCT is not implemented for window functions";
-                return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
-            }
+            self.check_window_call(call, &args, at)?;
             let window = self.window(over, at)?;
             let kind = ExprKind::Window(Box::new(WindowCall {
                 function: row.oid,
@@ -132,15 +149,19 @@ impl Binder<'_> {
             let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
             return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at));
         }
-        if shape.distinct && (row.oid >= Oid::FIRST_USER || SHOWS_ORDER.contains(&row.name)) {
+        if shape.distinct
+            && !self.as_written
+            && (row.oid >= Oid::FIRST_USER || SHOWS_ORDER.contains(&row.name))
+        {
             // Distinct values are found by sorting them.
             let sorted = |arg: &Expr| order_by.iter().any(|k| same(as_written(arg), k.value()));
             let rest = args.iter().filter(|a| !matches!(a.kind, ExprKind::Const(_)) && !sorted(a));
-            let rest = rest.map(|a| SortKey { expr: a.clone(), descending: false, nulls_first: false });
-            let rest: Vec<SortKey> = rest.collect();
+            let key = |a: &Expr| {
+                Ok(SortKey { expr: self.sorted(a.clone())?, descending: false, nulls_first: false })
+            };
+            let rest: Vec<SortKey> = rest.map(key).collect::<Result<_>>()?;
             order_by.extend(rest);
         }
-        self.level().has_aggregates = true;
         let kind = ExprKind::Aggregate(Box::new(Aggregate {
             function: row.oid,
             args,
@@ -150,7 +171,7 @@ impl Binder<'_> {
             star: shape.star,
             direct,
         }));
-        Ok(Expr::new(kind, ty).with_at(at))
+        self.assign_to_level(Expr::new(kind, ty).with_at(at), "aggregate functions")
     }
 
     /// A hypothetical row and the columns that it is sorted among: as many, and of the same types.
@@ -182,7 +203,39 @@ impl Binder<'_> {
 }
 
 /// Aggregates whose answer shows in which order the rows came.
-const SHOWS_ORDER: [&str; 4] = ["array_agg", "string_agg", "json_agg", "jsonb_agg"];
+const SHOWS_ORDER: [&str; 6] =
+    ["array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
+
+/// How many queries out an aggregate or GROUPING belongs: to the innermost one whose columns it reads. `None` for any
+/// other expression.
+pub(super) fn aggregate_level(call: &Expr) -> Option<u16> {
+    if !matches!(call.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_)) {
+        return None;
+    }
+    let mut level: Option<u16> = None;
+    walk_deep(call, &mut |e, depth| {
+        if let ExprKind::Column(column) = &e.kind {
+            level = level.into_iter().chain(column.levels_up.checked_sub(depth)).min();
+        }
+    });
+    Some(level.unwrap_or(0))
+}
+
+/// Whether a call reads a WITH query that is out of reach `up` queries further out.
+fn reads_cte_below(call: &Expr, up: u16) -> bool {
+    let mut found = false;
+    call.walk(&mut |e| {
+        let ExprKind::Subquery(subquery) = &e.kind else { return };
+        subquery.query.for_each_query(1, &mut |query, depth| {
+            let between = depth..depth + up;
+            found |= query
+                .ranges
+                .iter()
+                .any(|r| matches!(&r.kind, FromKind::Cte { levels_up, .. } if between.contains(levels_up)));
+        });
+    });
+    found
+}
 
 /// An argument without the coercion to the declared type.
 fn as_written(arg: &Expr) -> &Expr {

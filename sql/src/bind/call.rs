@@ -90,7 +90,7 @@ impl Binder<'_> {
             }
             let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
             let candidates = self.routines_in(&schemas, &name.value, types.len(), args.variadic);
-            let found = self.best(&types, candidates);
+            let found = self.overload_by_domain(self.best(&types, candidates), &args.values);
             return self.found_call(&shown, found, args, call, at);
         }
         self.resolved_call(&name.value, args, call, at)
@@ -230,7 +230,7 @@ impl Binder<'_> {
             args.values.push(value);
         }
         let types: Vec<Oid> = args.values.iter().map(|a| a.ty.oid).collect();
-        let found = self.find_routine(name, &types, args.variadic);
+        let found = self.overload_by_domain(self.find_routine(name, &types, args.variadic), &args.values);
         self.found_call(name, found, args, call, at)
     }
 
@@ -450,6 +450,12 @@ impl Binder<'_> {
         if row.oid == COLLATION_FOR {
             return self.collation_for(values, at);
         }
+        if row.oid == PG_TYPEOF
+            && !self.as_written
+            && let Some(domain) = values.first().and_then(|value| self.domain_of(value))
+        {
+            return Ok(type_of(values.remove(0), domain).with_at(at));
+        }
         let (args, result) = self.coerce_args(values, &declared, row.ret, at)?;
         // A function over any type tells nothing about a parameter.
         let stays = |arg: &Expr, declared: Oid| {
@@ -535,6 +541,13 @@ impl Binder<'_> {
             at,
         )
     }
+}
+
+/// `pg_typeof` of a value of a domain. The value is still computed: it may fail, or return a set.
+fn type_of(value: Expr, domain: Oid) -> Expr {
+    let ty = TypeRef::of(Oid::REGTYPE);
+    let both = ExprKind::Row(vec![value, Expr::constant(Datum::Oid(domain), ty)]);
+    Expr::new(ExprKind::Field { arg: Box::new(Expr::new(both, TypeRef::of(Oid::RECORD))), field: 2 }, ty)
 }
 
 /// 42809 for a call of an ordinary function with what only aggregates take.

@@ -1,7 +1,12 @@
 //! Coercion: which casts there are in which context, carrying them out on expressions, and the
-//! common type of several (PostgreSQL 15, chapter 10, "Type Conversion").
+//! common type of several (PostgreSQL 15, chapter 10, "Type Conversion"). `domain`: which domain a value has.
+
+mod domain;
+
+pub(super) use domain::without_base_cast;
 
 use super::Binder;
+use super::language::under_language;
 use super::row_key::record_of;
 use crate::catalog::{FunctionDescriptor, UserCastMethod};
 use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
@@ -235,7 +240,8 @@ impl Binder<'_> {
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
             let value = self.cast(expr, self.base_type(target))?;
-            return Ok(checked(value, target.oid, true));
+            let ty = under_language(value.ty, self.base_type(target).collation);
+            return Ok(Expr { ty, ..checked(value, target.oid, true) });
         }
         if let Some(interval) = self.interval_literal(&expr, target)? {
             return Ok(interval);

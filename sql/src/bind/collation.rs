@@ -2,6 +2,7 @@
 //! it makes of a comparison.
 
 use super::coerce::place;
+use super::language::with_language;
 use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
@@ -41,6 +42,11 @@ impl Derived {
             ExprKind::Case { arms, otherwise, .. } => {
                 Derived::common(arms.iter().map(|(_, result)| result).chain(otherwise.as_deref()))
             }
+            // The collation of a domain, or of a call.
+            ExprKind::Cast { arg, .. } if with_language(own).is_some() => match Derived::of(arg) {
+                explicit @ (Derived::Explicit(_) | Derived::Clash(..)) => explicit,
+                _ => Derived::Implicit(own),
+            },
             ExprKind::Subscript { arg, .. } => Derived::of(arg),
             ExprKind::Aggregate(call) => Derived::common(call.direct.iter().chain(&call.args)),
             ExprKind::Window(call) => Derived::common(&call.args),
@@ -124,7 +130,7 @@ pub(crate) fn no_collation(name: &str) -> SqlError {
 }
 
 /// Whether COLLATE takes values of a type.
-fn is_collatable(ty: TypeRef) -> bool {
+pub(super) fn is_collatable(ty: TypeRef) -> bool {
     ty.collation != Oid::NONE && ty.oid != Oid::RECORD
 }
 

@@ -3,7 +3,8 @@
 use super::Binder;
 use super::coerce::place;
 use super::language::Compared;
-use super::row::{row_compare_op, row_fields};
+use super::membership::join;
+use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
 use crate::ir::{BoolTest, Expr, ExprKind, Offset};
 use crate::parse::lexer::{end_of, offset_of};
@@ -127,6 +128,7 @@ impl Binder<'_> {
             return Err(self.cannot_cast(from, target.oid, at));
         }
         let bound = if from == Oid::RECORD { bound.with_at(at) } else { bound };
+        let bound = if from == target.oid && target.typmod < 0 { self.with_base_cast(bound) } else { bound };
         self.cast(bound, target)
     }
 
@@ -165,22 +167,17 @@ impl Binder<'_> {
             _ => {}
         }
         let name = self.operator_named(op)?;
-        if let (Some(compare), Some(fields)) = (row_compare_op(&name), row_fields(left)) {
-            let right = match (row_fields(right), right) {
-                (Some(fields), _) => Some(fields.iter().map(|f| self.expr(f)).collect::<Result<_>>()?),
-                (None, ast::Expr::Subquery(query)) => Some(self.compared_row(fields.len(), query)?),
-                _ => None,
-            };
-            if let Some(right) = right {
-                let at = self.operator_place(left, &name);
-                let fields = fields.iter().map(|f| self.expr(f)).collect::<Result<_>>()?;
-                return self.compare_rows(fields, compare, &name, right, at);
-            }
+        if let (Some(compare), Some(fields), ast::Expr::Subquery(query)) =
+            (row_compare_op(&name), row_fields(left), right)
+        {
+            let right = self.compared_row(fields.len(), query)?;
+            let at = self.operator_place(left, &name);
+            let fields = fields.iter().map(|f| self.expr(f)).collect::<Result<_>>()?;
+            return self.compare_rows(fields, compare, &name, right, at);
         }
         let at = self.operator_place(left, &name);
-        let left = self.expr(left)?;
-        let right = self.expr(right)?;
-        self.operator(&name, left, right, at)
+        let values = [self.expr(left)?, self.expr(right)?];
+        self.row_or_scalar_operator(&name, [left, right], values, at)
     }
 
     /// An operator's name; with its schema only where that has no operators: no other schema than `pg_catalog` has any.
@@ -269,17 +266,28 @@ impl Binder<'_> {
 
     fn distinct_from(&mut self, left: &ast::Expr, right: &ast::Expr, negated: bool) -> Result<Expr> {
         let is_null = |e: &ast::Expr| matches!(e, ast::Expr::Value(v) if v.value == ast::Value::Null);
-        if is_null(right) {
-            return self.is_null(left, !negated);
-        }
-        if is_null(left) {
-            return self.is_null(right, !negated);
+        if is_null(left) || is_null(right) {
+            let value = self.expr(if is_null(right) { left } else { right })?;
+            return Ok(null_value_test(self.catalog, value, !negated));
         }
         if matches!(right, ast::Expr::Identifier(name) if mark_of(name) == Some(DOCUMENT)) {
             return self.is_document(left, !negated);
         }
-        let at = end_of(left.span());
+        let (at, trees) = (end_of(left.span()), [left, right]);
         let (left, right) = (self.expr(left)?, self.expr(right)?);
+        let Some([lefts, rights]) = constructor_fields(trees, [&left, &right]) else {
+            return self.distinct_values(left, right, negated, at);
+        };
+        check_row_lengths(lefts, rights, at)?;
+        if lefts.is_empty() {
+            return self.distinct_values(left, right, negated, at);
+        }
+        let fields =
+            lefts.iter().zip(rights).map(|(l, r)| self.distinct_values(l.clone(), r.clone(), negated, at));
+        Ok(join(fields.collect::<Result<_>>()?, negated))
+    }
+
+    fn distinct_values(&mut self, left: Expr, right: Expr, negated: bool, at: Offset) -> Result<Expr> {
         let (function, left, right) = self.equality(left, right, at)?;
         let start = left.at;
         let kind = ExprKind::Distinct { function, left: Box::new(left), right: Box::new(right), negated };

@@ -1,11 +1,15 @@
 //! GROUP BY and HAVING: grouping expressions, and the check that all else is aggregated.
+//! `split`: grouped values that subqueries read.
+
+mod split;
 
 use super::Binder;
+use super::aggregate::aggregate_level;
 use super::coerce::place;
 use super::scope::Clause;
-use super::walk::{children, find, same};
+use super::walk::{children, find, has_subquery, same, walk_deep};
 use crate::catalog::Descriptor;
-use crate::ir::{ColumnRef, Expr, ExprKind, FromKind, Query};
+use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FrameRange, FromKind, Offset, Query, rewrite};
 use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
@@ -114,12 +118,9 @@ impl Binder<'_> {
             }
             let expr = match self.output(key, "GROUP BY", false)? {
                 Some(expr) => expr,
-                None => {
-                    let expr = self.expr_in(Clause::GroupBy, key)?;
-                    self.unknown_to_text(expr)
-                }
+                None => self.input_key(Clause::GroupBy, key)?,
             };
-            if let Some(found) = find(&expr, &|e| matches!(e.kind, ExprKind::Aggregate(_))) {
+            if let Some(found) = self.find_aggregate(&expr, 0) {
                 let message = "aggregate functions are not allowed in GROUP BY";
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), found.at));
             }
@@ -145,7 +146,7 @@ impl Binder<'_> {
         if !query.aggregated {
             return Ok(());
         }
-        let has_aggregates = self.level().has_aggregates;
+        let (has_aggregates, is_stored) = (self.level().has_aggregates, self.is_kept());
         let query = &self.level().query;
         check_grouping_calls(query)?;
         if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, FromKind::WorkTable { .. })) {
@@ -154,23 +155,88 @@ impl Binder<'_> {
             let at = query.targets.iter().find_map(|t| find(&t.expr, &is_aggregate)).and_then(|e| e.at);
             return Err(place(SqlError::new(SqlState::INVALID_RECURSION, message), at));
         }
-        for expr in over_groups(query) {
+        // A stored definition was checked when it was created, and stays valid.
+        let distinct_on = match &query.distinct {
+            Distinct::On(keys) if !is_stored => keys.as_slice(),
+            _ => &[],
+        };
+        for expr in over_groups(query).chain(distinct_on) {
             if let Some((column, at)) = ungrouped(expr, query, &mut |_| {}) {
-                let entry = &query.ranges[column.range.0 as usize];
-                let name = entry
-                    .columns
-                    .iter()
-                    .find(|c| c.number == column.column)
-                    .map_or_else(|| "*".to_owned(), |c| c.name.clone());
+                let name = column_label(column, query);
                 let message = format!(
-                    "column \"{}.{name}\" must appear in the GROUP BY clause or be used in an aggregate function",
-                    entry.alias
+                    "column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"
                 );
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
+            }
+            if !is_stored && has_subquery(expr) {
+                check_subqueries(expr, query)?;
             }
         }
         Ok(())
     }
+
+    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy stands outside of
+    /// subqueries.
+    pub(super) fn finish_grouping(&mut self) -> Result<()> {
+        if self.as_written || !self.level().query.aggregated {
+            return Ok(());
+        }
+        let level = self.level();
+        let query = &mut level.query;
+        // A grouping set nulls a key in subqueries too, but not every constant that equals a key.
+        let has_hidden_keys = query.grouping_sets.is_some()
+            && (over_groups(query).any(has_subquery) || query.group_by.iter().any(is_constant));
+        if level.has_aggregates_in_subqueries || has_hidden_keys {
+            return split::split(query);
+        }
+        let computed =
+            query.group_by.iter().filter(|key| !matches!(key.kind, ExprKind::Column(_) | ExprKind::Const(_)));
+        let keys: Vec<Expr> = computed.cloned().collect();
+        query.for_each_output(&mut |output| {
+            rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
+        })
+    }
+}
+
+impl Query {
+    /// Visits everything that is computed after grouping.
+    pub(crate) fn for_each_output(&mut self, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+        let targets = self.targets.iter_mut().map(|t| &mut t.expr);
+        let order = self.order_by.iter_mut().map(|k| &mut k.expr);
+        let mut all: Vec<&mut Expr> = targets.chain(order).chain(&mut self.having).collect();
+        if let Distinct::On(keys) = &mut self.distinct {
+            all.extend(keys.iter_mut());
+        }
+        for window in &mut self.windows {
+            all.extend(window.partition_by.iter_mut().chain(window.order_by.iter_mut().map(|k| &mut k.expr)));
+            if let Some(FrameRange { key, start, end }) = window.frame.range.as_deref_mut() {
+                all.extend(std::iter::once(key).chain(start).chain(end));
+            }
+        }
+        all.into_iter().try_for_each(visit)
+    }
+}
+
+/// Whether an expression reads no column.
+fn is_constant(e: &Expr) -> bool {
+    !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_)))
+}
+
+fn column_label(column: ColumnRef, query: &Query) -> String {
+    let entry = &query.ranges[column.range.0 as usize];
+    let name = entry.columns.iter().find(|c| c.number == column.column).map_or("*", |c| &c.name);
+    format!("{}.{name}", entry.alias)
+}
+
+/// The subqueries of an output may read only what has one value for the group.
+fn check_subqueries(output: &Expr, query: &Query) -> Result<()> {
+    let columns = split::ungrouped_columns(output, &query.group_by)?;
+    let Some((column, at)) = columns.into_iter().find(|(c, _)| grouped_key(*c, query).is_none()) else {
+        return Ok(());
+    };
+    let message =
+        format!("subquery uses ungrouped column \"{}\" from outer query", column_label(column, query));
+    Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at))
 }
 
 /// The expressions that are computed for each group.
@@ -200,11 +266,13 @@ pub(crate) fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
 /// GROUPING may ask for grouping expressions only.
 fn check_grouping_calls(query: &Query) -> Result<()> {
     let mut stray = None;
-    let outputs = query.targets.iter().map(|t| &t.expr).chain(&query.having);
-    for expr in outputs.chain(query.order_by.iter().map(|k| &k.expr)) {
-        expr.walk(&mut |e| {
-            if let ExprKind::Grouping(args) = &e.kind {
-                let unknown = args.iter().find(|arg| !query.group_by.iter().any(|g| same(g, arg)));
+    for expr in over_groups(query) {
+        walk_deep(expr, &mut |e, depth| {
+            if let ExprKind::Grouping(args) = &e.kind
+                && aggregate_level(e) == Some(depth)
+            {
+                let unknown =
+                    args.iter().find(|arg| !query.group_by.iter().any(|g| split::is_key(arg, depth, g)));
                 stray = stray.or(unknown.map(|arg| arg.at));
             }
         });
@@ -265,11 +333,7 @@ fn cube(parts: &[Vec<u32>]) -> Vec<Vec<u32>> {
 
 /// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` hears of the
 /// primary indexes that excuse one.
-fn ungrouped(
-    expr: &Expr,
-    query: &Query,
-    rely: &mut dyn FnMut(Oid),
-) -> Option<(ColumnRef, crate::ir::Offset)> {
+fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(ColumnRef, Offset)> {
     if query.group_by.iter().any(|g| same(g, expr)) {
         return None;
     }

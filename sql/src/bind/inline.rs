@@ -4,10 +4,12 @@
 //! for the parameters. Whatever else a body does runs statements: such a call stays one (`user_call`).
 
 use super::coerce::place;
+use super::language::with_call_collation;
+use super::row::null_value_test;
 use super::scope::Clause;
 use super::volatility::may_change;
 use super::{Binder, NamedParam, ParamTypes};
-use crate::catalog::{FunctionArg, FunctionDescriptor};
+use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
 use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
@@ -70,6 +72,7 @@ impl Binder<'_> {
             NamedParam { name: arg.name.clone(), field: None, of, ty }
         };
         let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
+        let params = params.with_collations(args.iter().map(|arg| arg.ty.collation).collect());
         let mut params = match function.language {
             FunctionLanguage::Sql => params.behind_columns(),
             FunctionLanguage::PlPgSql | FunctionLanguage::Internal => params,
@@ -111,7 +114,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
-        let value = self.in_domain(value, function.returns);
+        let value = self.in_domain(with_call_collation(value, args), function.returns);
         let (levels, nodes) = value.size();
         if levels > MOST_LEVELS || nodes > MOST_NODES {
             return Ok(None);
@@ -122,7 +125,7 @@ impl Binder<'_> {
             object.require(self.catalog, self.session.role, Privileges::EXECUTE, &function.name)?;
         }
         let is_guarded = function.strict && !args.is_empty();
-        Ok(Some(if is_guarded { unless_null(value, args.to_vec()) } else { value }))
+        Ok(Some(if is_guarded { unless_null(self.catalog, value, args.to_vec()) } else { value }))
     }
 
     /// Whether the body in the place of the call would run as often as the call, and see the same rows.
@@ -175,7 +178,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     let (Some(only), None) = (outputs.next(), outputs.next()) else { return None };
     let only = only.expr.clone();
     let is_expression = is_expression(&query);
-    let depth = u16::from(!is_expression);
+    let mut depth = u16::from(!is_expression);
     let ty = only.ty;
     let mut body = if is_expression {
         only
@@ -193,7 +196,9 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
             && let Some(arg) = args.get(usize::from(n) - 1)
         {
             uses[usize::from(n) - 1] += 1;
-            *e = from_further_in(arg, inside)?;
+            depth = depth.max(inside);
+            *e = arg.clone();
+            rewrite::sink(e, inside)?;
         }
         Ok(())
     });
@@ -213,26 +218,10 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     (!repeats).then_some(replaced.map(|()| body))
 }
 
-/// An expression as it reads `levels` queries further in.
-fn from_further_in(expr: &Expr, levels: u16) -> Result<Expr> {
-    let mut moved = expr.clone();
-    rewrite::expr(&mut moved, 0, &mut |e, depth| {
-        if let ExprKind::Column(column) = &mut e.kind
-            && column.levels_up >= depth
-        {
-            column.levels_up += levels;
-        }
-        Ok(())
-    })?;
-    Ok(moved)
-}
-
 /// STRICT: null without a look at the body when an argument is null.
-fn unless_null(value: Expr, args: Vec<Expr>) -> Expr {
+fn unless_null(catalog: &CatalogSnapshot, value: Expr, args: Vec<Expr>) -> Expr {
     let (ty, at) = (value.ty, value.at);
-    let is_null = |arg: Expr| {
-        Expr::new(ExprKind::IsNull { arg: Box::new(arg), negated: false }, TypeRef::of(Oid::BOOL))
-    };
+    let is_null = |arg| null_value_test(catalog, arg, false);
     let any = Expr::new(ExprKind::Or(args.into_iter().map(is_null).collect()), TypeRef::of(Oid::BOOL));
     let arms = vec![(any, Expr::constant(Datum::Null, ty))];
     let kind = ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(value)) };

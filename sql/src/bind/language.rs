@@ -2,7 +2,12 @@
 //!
 //! Texts are kept by their bytes, which is the order of collation C. Under a collation with a language, `a < b` becomes
 //! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. Equality stays as it is: no built-in
-//! collation makes different texts equal.
+//! collation makes different texts equal. `passing` hands a collation to function bodies and regular expressions.
+
+mod passing;
+
+pub(crate) use passing::{call_collation, call_types};
+pub(super) use passing::{under_language, with_call_collation};
 
 use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
@@ -10,6 +15,7 @@ use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
 use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
+use crate::kernels::regexp::takes_pattern;
 use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -18,12 +24,14 @@ use std::slice::from_ref;
 
 /// `lower`, `upper`, `initcap`, and the functions of ILIKE and its negation, each with the one that takes a collation; max
 /// and min of texts with those of collation keys.
-const BY_LANGUAGE: [(Oid, Oid); 11] = [
+const BY_LANGUAGE: [(Oid, Oid); 13] = [
     (Oid(870), Oid(15032)),
     (Oid(871), Oid(15033)),
     (Oid(872), Oid(15034)),
     (Oid(1633), Oid(15035)),
     (Oid(1634), Oid(15036)),
+    (Oid(1635), Oid(15035)),
+    (Oid(1636), Oid(15036)),
     (Oid(1660), Oid(15035)),
     (Oid(1661), Oid(15036)),
     (Oid(2129), Oid(15037)),
@@ -39,7 +47,7 @@ pub(crate) fn without_collation(function: Oid) -> Oid {
 
 /// The collation, if it may sort otherwise than by bytes: one of the user's is asked when its keys are made.
 pub(crate) fn with_language(collation: Oid) -> Option<Oid> {
-    if matches!(collation, Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
+    if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
         return None;
     }
     if collation >= Oid::FIRST_USER {
@@ -58,7 +66,12 @@ pub(super) struct Compared {
 impl Binder<'_> {
     /// An operator's function and operands as the operands' collation has them.
     pub(super) fn compared(&self, row: &'static OperatorRow, args: Vec<Expr>) -> Result<Compared> {
-        let plain = |args| Ok(Compared { function: row.function, operator: row.oid, args });
+        let plain = |mut args: Vec<Expr>| {
+            if is_pattern_match(row) {
+                self.pass_collation(&mut args);
+            }
+            Ok(Compared { function: row.function, operator: row.oid, args })
+        };
         if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
             return plain(self.row_keys(args)?);
         }
@@ -82,13 +95,15 @@ impl Binder<'_> {
         Ok(Compared { function: row.function, operator: row.oid, args })
     }
 
-    /// 0A000 for a comparison with the elements of an array by language.
-    pub(super) fn refuse_elements(&self, row: &OperatorRow, left: &Expr) -> Result<()> {
-        let by_language = BY_LANGUAGE.iter().any(|(function, _)| *function == row.function);
-        if !by_language && !is_order(row) || self.language(from_ref(left), "string comparison")?.is_none() {
+    /// The operands of ANY or ALL over an array: 0A000 for an order by language.
+    pub(super) fn collate_elements(&self, row: &OperatorRow, operands: &mut [Expr; 2]) -> Result<()> {
+        if is_pattern_match(row) {
+            self.pass_collation(operands);
+        }
+        if !is_order(row) || self.language(&operands[..], "string comparison")?.is_none() {
             return Ok(());
         }
-        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by language", row.name)), left.at))
+        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by language", row.name)), operands[0].at))
     }
 
     /// The collation with a language under which values meet, if it is one. 42P22 when it is not known.
@@ -114,8 +129,13 @@ impl Binder<'_> {
         }
     }
 
+    /// Texts and arrays of them have keys.
+    pub(super) fn has_collation_key(&self, ty: TypeRef) -> bool {
+        is_text(ty.oid) || self.element_of(ty.oid).is_some_and(is_text)
+    }
+
     fn key(&self, value: Expr, collation: Oid) -> Result<Expr> {
-        if !is_text(value.ty.oid) {
+        if !self.has_collation_key(value.ty) {
             return Err(self.no_order(value.ty, &value));
         }
         let at = value.at;
@@ -128,6 +148,7 @@ impl Binder<'_> {
     pub(super) fn keys(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
         match self.language(&values, "string comparison")? {
             None => Ok((values, None)),
+            Some(_) if !is_text(ty.oid) => Err(self.no_order(ty, &values[0])),
             Some(collation) => {
                 let keys =
                     values.into_iter().map(|value| self.key(value, collation)).collect::<Result<_>>()?;
@@ -189,6 +210,9 @@ impl Binder<'_> {
     pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
         let Some((_, by_language)) = BY_LANGUAGE.iter().find(|(function, _)| *function == row.oid) else {
             self.refuse_bytes(row, args)?;
+            if takes_pattern(row) {
+                self.pass_collation(args);
+            }
             return Ok(row.oid);
         };
         let Some(collation) = self.language(args, &format!("{}() function", row.name))? else {
@@ -219,6 +243,10 @@ fn compares(function: Oid) -> bool {
 
 fn constant(collation: Oid) -> Expr {
     Expr::constant(Datum::Oid(collation), TypeRef::of(Oid::REGCOLLATION))
+}
+
+fn is_pattern_match(row: &OperatorRow) -> bool {
+    row.name.contains('~') && Registry::get().proc(row.function).is_some_and(takes_pattern)
 }
 
 fn is_order(row: &OperatorRow) -> bool {

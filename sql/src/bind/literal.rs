@@ -54,7 +54,7 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::UNDEFINED_PARAMETER, message), at));
         };
         let oid = self.params.get(n);
-        Ok(Expr::new(ExprKind::Param(n), self.ty(oid)).with_at(at))
+        Ok(Expr::new(ExprKind::Param(n), self.param_type(n, oid)).with_at(at))
     }
 
     /// An unknown literal as a value of a type, read by the type's input. What depends on more than

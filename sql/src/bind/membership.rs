@@ -21,11 +21,13 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let at = end_of(inner.span());
         let value = self.expr(inner)?;
-        let (low, high) = (self.expr(low)?, self.expr(high)?);
+        let (from, to) = (self.expr(low)?, self.expr(high)?);
         let (above, below) = if negated { ("<", ">") } else { (">=", "<=") };
         let start = value.at;
-        let parts =
-            vec![self.operator(above, value.clone(), low, at)?, self.operator(below, value, high, at)?];
+        let parts = vec![
+            self.row_or_scalar_operator(above, [inner, low], [value.clone(), from], at)?,
+            self.row_or_scalar_operator(below, [inner, high], [value, to], at)?,
+        ];
         let kind = if negated { ExprKind::Or(parts) } else { ExprKind::And(parts) };
         Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(start))
     }
@@ -102,10 +104,12 @@ impl Binder<'_> {
         let element = if array.ty.oid == Oid::UNKNOWN {
             Oid::UNKNOWN
         } else {
-            self.element_of(array.ty.oid).ok_or_else(|| {
-                let message = "op ANY/ALL (array) requires array on right side";
-                place(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message), at)
-            })?
+            self.element_of(array.ty.oid).map(|element| self.base_type(TypeRef::of(element)).oid).ok_or_else(
+                || {
+                    let message = "op ANY/ALL (array) requires array on right side";
+                    place(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message), at)
+                },
+            )?
         };
         let row = self.find_operator(name, Some(left.ty.oid), element, at)?;
         if row.result != Oid::BOOL {
@@ -123,7 +127,9 @@ impl Binder<'_> {
         let to = self.concrete(row.left, &bindings).unwrap_or(row.left);
         let left = self.coerce(left, to, CastContext::Implicit)?;
         let array = self.coerce(array, wanted, CastContext::Implicit)?;
-        self.refuse_elements(row, &left)?;
+        let mut operands = [left, array];
+        self.collate_elements(row, &mut operands)?;
+        let [left, array] = operands;
         let kind = ExprKind::ArrayOp {
             function: row.function,
             operator: row.oid,

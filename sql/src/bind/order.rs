@@ -3,8 +3,8 @@
 use super::Binder;
 use super::coerce::place;
 use super::scope::Clause;
-use super::walk::{any, same};
-use crate::ir::{Expr, ExprKind, SortKey};
+use super::walk::{has_subquery, own_column, same};
+use crate::ir::{Expr, SortKey};
 use crate::parse::lexer::offset_of;
 use crate::parse::rewrite::is_counted;
 use crate::registry::{CastContext, Registry};
@@ -69,10 +69,7 @@ impl Binder<'_> {
                     );
                     return Err(place(error, offset_of(key.expr.span())));
                 }
-                None => {
-                    let expr = self.expr_in(Clause::OrderBy, &key.expr)?;
-                    self.unknown_to_text(expr)
-                }
+                None => self.input_key(Clause::OrderBy, &key.expr)?,
             };
             let key = self.sort_key(expr, &key.options)?;
             if !bound.iter().any(|k: &SortKey| same(&k.expr, &key.expr)) {
@@ -81,6 +78,20 @@ impl Binder<'_> {
         }
         self.level().query.order_by = bound;
         Ok(())
+    }
+
+    /// A key of ORDER BY, GROUP BY or DISTINCT ON over the input. If it repeats an output or a sort key, the two share
+    /// their subqueries, which then run once.
+    pub(super) fn input_key(&mut self, clause: Clause, tree: &ast::Expr) -> Result<Expr> {
+        let key = self.expr_in(clause, tree)?;
+        let key = self.unknown_to_text(key);
+        if !has_subquery(&key) {
+            return Ok(key);
+        }
+        let query = &self.level().query;
+        let mut known =
+            query.targets.iter().map(|t| &t.expr).chain(query.order_by.iter().map(SortKey::value));
+        Ok(known.find(|known| same(known, &key)).cloned().unwrap_or(key))
     }
 
     /// The output column that a key of ORDER BY, GROUP BY or DISTINCT ON names, if it does. A name
@@ -211,10 +222,9 @@ impl Binder<'_> {
     fn row_count(&mut self, clause: Clause, tree: &ast::Expr) -> Result<Expr> {
         let bound = self.expr_in(clause, tree)?;
         let label = clause.label();
-        let own_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0);
-        if any(&bound, &own_column) {
+        if let Some(column) = own_column(&bound) {
             let message = format!("argument of {label} must not contain variables");
-            return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), bound.at));
+            return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), column.at));
         }
         let from = bound.ty.oid;
         if !self.can_coerce(from, Oid::INT8, CastContext::Assignment) {

@@ -66,6 +66,7 @@ impl<'a> Binder<'a> {
                 None => self.default_of(arg)?.with_at(at),
             });
         }
+        self.pass_collation(&mut values);
         Ok(BoundCall { procedure: procedure.oid, args: values, answers })
     }
 

@@ -6,6 +6,7 @@ use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{Expr, Offset};
 use crate::registry::{CastContext, OperatorKind, OperatorRow, ProcRow, RangeRow, Registry};
+use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// A function that fits a call by number of arguments: its argument types as called, with a
@@ -335,7 +336,12 @@ impl<'a> Binder<'a> {
                 | Oid::ANYCOMPATIBLENONARRAY => Some(*have),
                 _ => None,
             };
-            let Some(element) = element else { continue };
+            let Some(mut element) = element else { continue };
+            // Values of a domain have its base type, so an array of the domain meets them as one of the base type.
+            let known = if is_any_family(*want) { &mut bindings.any } else { &mut bindings.compatible };
+            if let Some(known) = known.as_mut().filter(|known| **known != element) {
+                [*known, element] = [*known, element].map(|ty| self.base_type(TypeRef::of(ty)).oid);
+            }
             if is_any_family(*want) {
                 if bindings.any.is_some_and(|known| known != element) {
                     return None;
@@ -384,7 +390,15 @@ impl<'a> Binder<'a> {
         at: Offset,
     ) -> Result<(Vec<Expr>, Oid)> {
         let have: Vec<Oid> = args.iter().map(|a| a.ty.oid).collect();
-        let bindings = self.polymorphic(&have, declared).unwrap_or_default();
+        let mut bindings = self.polymorphic(&have, declared).unwrap_or_default();
+        // An array of a domain does not know that its elements are equal with different bytes.
+        if result == Oid::BOOL
+            && !self.as_written
+            && let Some(base @ (Oid::CITEXT | Oid::JSONB | Oid::BPCHAR)) =
+                bindings.any.map(|ty| self.base_type(TypeRef::of(ty)).oid)
+        {
+            bindings.any = Some(base);
+        }
         let undetermined = || {
             place(
                 SqlError::new(

@@ -1,11 +1,14 @@
-//! Rows: constructors, comparisons, fields; and the containers that subscripts look into.
+//! Rows: constructors, fields, comparisons (`compare`); and the containers that subscripts look into.
+
+mod compare;
+
+pub(super) use compare::{check_row_lengths, constructor_fields, null_value_test, row_compare_op};
 
 use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
-use super::membership::join;
 use super::row_key::record_of;
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, RowCompareOp, Subscript};
+use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Subscript};
 use crate::parse::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
@@ -123,41 +126,6 @@ impl Binder<'_> {
         }
         let kind = ExprKind::Cast { kind: CastKind::Relabel, arg: Box::new(value), explicit: true };
         Ok(Expr::new(kind, ty).with_at(at))
-    }
-
-    /// `(a, b) op (c, d)` over bound fields. Rows are equal when all their fields are, so that each of them can choose a
-    /// key.
-    pub(super) fn compare_rows(
-        &mut self,
-        left: Vec<Expr>,
-        op: RowCompareOp,
-        name: &str,
-        right: Vec<Expr>,
-        at: Offset,
-    ) -> Result<Expr> {
-        if left.len() != right.len() {
-            let message = "unequal number of entries in row expressions";
-            return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
-        }
-        if left.is_empty() {
-            let message = "cannot compare rows of zero length";
-            return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
-        }
-        if matches!(op, RowCompareOp::Eq | RowCompareOp::Ne) {
-            let pairs = left.into_iter().zip(right);
-            let fields = pairs.map(|(l, r)| self.operator(name, l, r, at)).collect::<Result<_>>()?;
-            return Ok(join(fields, op == RowCompareOp::Eq));
-        }
-        let (mut lefts, mut rights, mut functions) = (Vec::new(), Vec::new(), Vec::new());
-        for (l, r) in left.into_iter().zip(right) {
-            let (function, l, r) = self.comparison(name, l, r, at)?;
-            lefts.push(l);
-            rights.push(r);
-            functions.push(function);
-        }
-        let start = lefts.first().and_then(|l| l.at);
-        let kind = ExprKind::RowCompare { op, functions, left: lefts, right: rights };
-        Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(start))
     }
 
     /// Subscripts and fields after an expression.
@@ -431,20 +399,8 @@ fn made_up(items: &[Expr]) -> Vec<(String, TypeRef)> {
 pub(super) fn row_fields(tree: &ast::Expr) -> Option<&[ast::Expr]> {
     match tree {
         ast::Expr::Tuple(fields) => Some(fields),
+        ast::Expr::Nested(inner) => row_fields(inner),
         ast::Expr::Prefixed { prefix, value } if prefix.value == "row" => row_fields(value),
         _ => None,
     }
-}
-
-/// The comparison that an operator's name stands for between rows.
-pub(super) fn row_compare_op(name: &str) -> Option<RowCompareOp> {
-    Some(match name {
-        "=" => RowCompareOp::Eq,
-        "<>" => RowCompareOp::Ne,
-        "<" => RowCompareOp::Lt,
-        "<=" => RowCompareOp::Le,
-        ">" => RowCompareOp::Gt,
-        ">=" => RowCompareOp::Ge,
-        _ => return None,
-    })
 }

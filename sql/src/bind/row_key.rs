@@ -4,7 +4,7 @@
 use super::Binder;
 use super::coerce::place;
 use super::collation::output_type;
-use super::language::{indeterminate, is_text, with_language};
+use super::language::{indeterminate, with_language};
 use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -48,7 +48,7 @@ impl Binder<'_> {
         let mut languages = Vec::with_capacity(fields.len());
         for field in fields {
             languages.push(match self.language_in(field) {
-                Some(_) if !is_text(field.oid) => return Err(self.no_order(field, row)),
+                Some(_) if !self.has_collation_key(field) => return Err(self.no_order(field, row)),
                 language => language.unwrap_or(Oid::NONE),
             });
         }

@@ -101,6 +101,10 @@ pub(super) struct Level {
     /// WINDOW names and their index in `query.windows`.
     pub(super) windows: Vec<(String, u32)>,
     pub(super) has_aggregates: bool,
+    /// One of its aggregates is written inside a subquery.
+    pub(super) has_aggregates_in_subqueries: bool,
+    /// The clause of the expression whose subquery is being bound.
+    pub(super) subquery_clause: Option<Clause>,
 }
 
 /// A CTE as later names see it.
@@ -290,7 +294,7 @@ impl Binder<'_> {
 
     fn named_param(&mut self, n: u16) -> Expr {
         let oid = self.params.get(n);
-        let ty = self.ty(oid);
+        let ty = self.param_type(n, oid);
         let ty = match oid {
             Oid::RECORD => ty.with_typmod(record::shape(self.params.fields(n).map(|(name, _)| name))),
             _ => ty,
@@ -302,7 +306,7 @@ impl Binder<'_> {
     pub(super) fn param_fields(&self, n: u16) -> Vec<(String, Expr)> {
         let field = |(name, n): (&str, u16)| {
             let ty = self.params.types.get(usize::from(n) - 1).copied().unwrap_or(Oid::UNKNOWN);
-            (name.to_owned(), Expr::new(ExprKind::Param(n), self.ty(ty)))
+            (name.to_owned(), Expr::new(ExprKind::Param(n), self.param_type(n, ty)))
         };
         self.params.fields(n).map(field).collect()
     }

@@ -25,7 +25,7 @@ impl Binder<'_> {
     pub(super) fn query(&mut self, tree: &ast::Query) -> Result<Query> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
         self.push_level();
-        let outcome = self.query_here(tree);
+        let outcome = self.query_here(tree).and_then(|()| self.finish_grouping());
         let query = self.pop_level();
         self.clause = around;
         outcome.map(|()| query)
@@ -277,10 +277,7 @@ impl Binder<'_> {
                 for key in keys {
                     let expr = match self.output(key, "DISTINCT ON", true)? {
                         Some(expr) => expr,
-                        None => {
-                            let expr = self.expr_in(Clause::DistinctOn, key)?;
-                            self.unknown_to_text(expr)
-                        }
+                        None => self.input_key(Clause::DistinctOn, key)?,
                     };
                     if !bound.iter().any(|b| same(b, &expr)) {
                         bound.push(expr);
@@ -365,6 +362,7 @@ impl Binder<'_> {
             }
             _ => Err(SqlError::not_built("this side of a set operation")),
         };
+        let outcome = outcome.and_then(|()| self.finish_grouping());
         let query = self.pop_level();
         outcome.map(|()| query)
     }
@@ -412,6 +410,17 @@ impl Binder<'_> {
 
     /// Puts another expression in an output column's place.
     pub(super) fn retype_target(&mut self, query: &mut Query, index: usize, expr: Expr) {
+        // A cast to these types may make different values equal, so DISTINCT has to see them before it.
+        let merges = expr.ty.oid != query.targets[index].expr.ty.oid
+            && matches!(expr.ty.oid, Oid::FLOAT4 | Oid::FLOAT8 | Oid::BPCHAR | Oid::TIMESTAMPTZ);
+        let repeatable = |t: &Target| !super::may_change(&t.expr);
+        if merges
+            && !self.as_written
+            && matches!(query.distinct, Distinct::All)
+            && query.targets.iter().all(repeatable)
+        {
+            query.distinct = Distinct::On(query.targets.iter().map(|t| t.expr.clone()).collect());
+        }
         if expr.ty != query.targets[index].expr.ty {
             query.targets[index].expr = expr;
         }

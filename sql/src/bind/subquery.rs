@@ -3,6 +3,7 @@
 use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
+use super::language::under_language;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
 use crate::ir::{
@@ -22,7 +23,14 @@ impl Binder<'_> {
     }
 
     fn expression_query(&mut self, tree: &ast::Query) -> Result<Query> {
-        self.not_working_in("a subquery", |binder| binder.query(tree))
+        self.in_subquery(|binder| binder.query(tree))
+    }
+
+    fn in_subquery(&mut self, bind: impl FnOnce(&mut Self) -> Result<Query>) -> Result<Query> {
+        self.level().subquery_clause = Some(self.clause);
+        let query = self.not_working_in("a subquery", bind);
+        self.level().subquery_clause = None;
+        query
     }
 
     /// `left op ANY/ALL (query)`, IN and NOT IN.
@@ -103,7 +111,7 @@ impl Binder<'_> {
             let message = "subquery must return only one column";
             return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
         };
-        let oid = only.expr.ty.oid;
+        let TypeRef { oid, collation, .. } = output_type(&only.expr);
         let is_array = self.element_of(oid).is_some() && vector_element(oid).is_none();
         let array = if is_array { Some(oid) } else { self.array_of(oid) };
         let Some(array) = array else {
@@ -111,8 +119,9 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
         };
         let subquery = Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Array, query });
-        Ok(Expr::new(ExprKind::Subquery(subquery), self.ty(array)).with_at(at))
+        Ok(Expr::new(ExprKind::Subquery(subquery), under_language(self.ty(array), collation)).with_at(at))
     }
+
     /// The right side of `(a, b) op (SELECT …)`.
     pub(super) fn compared_row(&mut self, width: usize, tree: &ast::Query) -> Result<Vec<Expr>> {
         let fields = self.row_of_query(tree)?;
@@ -131,10 +140,12 @@ impl Binder<'_> {
     pub(super) fn row_of_query(&mut self, tree: &ast::Query) -> Result<Vec<Expr>> {
         let at = offset_of(tree.span()).map(|at| self.opening(at));
         // The query stands in FROM of one that makes a row of its columns.
-        self.push_level();
-        let inner = self.expression_query(tree);
-        self.pop_level();
-        let mut inner = inner?;
+        let mut inner = self.in_subquery(|binder| {
+            binder.push_level();
+            let inner = binder.query(tree);
+            binder.pop_level();
+            inner
+        })?;
         self.finish_unknown_targets(&mut inner);
         let columns = output_columns(&inner);
         let range = FromIndex(0);

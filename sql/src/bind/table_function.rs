@@ -2,7 +2,9 @@
 
 use super::Binder;
 use super::coerce::place;
+use super::collation::output_type;
 use super::from::numbered;
+use super::language::under_language;
 use super::scope::Clause;
 use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
 use crate::parse::lexer::offset_of;
@@ -90,7 +92,7 @@ impl Binder<'_> {
             Some((name, _)) if !name.is_empty() => name.clone(),
             _ => shown.to_owned(),
         };
-        let columns = vec![(name, call.ty)];
+        let columns = vec![(name, under_language(call.ty, output_type(&call).collation))];
         Ok(TableFunction { call, columns, spread: false })
     }
 

@@ -186,6 +186,7 @@ impl<'a> Binder<'a> {
                 None => self.default_of(arg)?.with_at(at),
             });
         }
+        self.pass_collation(&mut args);
         self.note_function(at, function.oid);
         // What a view keeps has to show the call.
         if matches!(self.names, Naming::Current | Naming::Kept(_)) {

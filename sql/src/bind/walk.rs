@@ -1,6 +1,7 @@
 //! Walking bound expressions: children, and equality apart from positions.
 
-use crate::ir::{Expr, ExprKind, Frame, FrameBound, FromIndex};
+use super::coerce::without_base_cast;
+use crate::ir::{Expr, ExprKind, Frame, FrameBound, FromIndex, Subscript, rewrite};
 
 /// The expressions directly inside; queries inside are not entered.
 pub(super) fn children(expr: &Expr) -> Vec<&Expr> {
@@ -22,8 +23,52 @@ pub(super) fn find<'e>(expr: &'e Expr, test: &dyn Fn(&Expr) -> bool) -> Option<&
     children(expr).into_iter().find_map(|c| find(c, test))
 }
 
-/// Equal but for positions in the text. Subqueries are equal when they are copies of one.
+/// A column of the expression's own query that it reads, in a subquery too.
+pub(super) fn own_column(expr: &Expr) -> Option<&Expr> {
+    let mut found = None;
+    walk_deep(expr, &mut |e, depth| {
+        if matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth) {
+            found.get_or_insert(e);
+        }
+    });
+    found
+}
+
+pub(super) fn has_subquery(expr: &Expr) -> bool {
+    rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)))
+}
+
+/// Visits every part of an expression, inside its subqueries too, with the number of queries around the part.
+pub(super) fn walk_deep<'e>(expr: &'e Expr, visit: &mut dyn FnMut(&'e Expr, u16)) {
+    expr.walk(&mut |e| {
+        visit(e, 0);
+        if let ExprKind::Subquery(subquery) = &e.kind {
+            subquery.query.for_each_query(1, &mut |query, depth| {
+                query.for_each_expr(&mut |e| e.walk(&mut |e| visit(e, depth)));
+            });
+        }
+    });
+}
+
+/// Equal but for positions in the text.
 pub(crate) fn same(a: &Expr, b: &Expr) -> bool {
+    let (a, b) = (without_base_cast(a), without_base_cast(b));
+    if let (ExprKind::Subquery(left), ExprKind::Subquery(right)) = (&a.kind, &b.kind)
+        && left.id != right.id
+        && a.ty == b.ty
+    {
+        let print = |e: &Expr| {
+            let mut copy = e.clone();
+            rewrite::expr(&mut copy, 0, &mut |e, _| {
+                if let ExprKind::Subquery(subquery) = &mut e.kind {
+                    subquery.id = left.id;
+                }
+                Ok(())
+            })?;
+            rewrite::fingerprint(&copy)
+        };
+        return matches!((print(a), print(b)), (Ok(a), Ok(b)) if a == b);
+    }
     if a.ty != b.ty || head(a) != head(b) {
         return false;
     }
@@ -33,6 +78,7 @@ pub(crate) fn same(a: &Expr, b: &Expr) -> bool {
 
 /// Whether an expression over `range` of a query is the one that the catalog keeps over range 0.
 pub(crate) fn same_over(query: &Expr, stored: &Expr, range: FromIndex) -> bool {
+    let query = without_base_cast(query);
     if query.ty != stored.ty {
         return false;
     }
@@ -86,11 +132,18 @@ fn head(expr: &Expr) -> String {
         ExprKind::Row(_) => "row".into(),
         ExprKind::RowCompare { op, functions, .. } => format!("rows {op:?} {functions:?}"),
         ExprKind::ArrayOp { function, all, .. } => format!("arrayop {function} {all}"),
-        ExprKind::Subscript { subscripts, .. } => format!("subscript {}", subscripts.len()),
+        ExprKind::Subscript { subscripts, .. } => {
+            let bounds = subscripts.iter().map(|subscript| match subscript {
+                Subscript::Index(_) => None,
+                Subscript::Slice { lower, upper } => Some((lower.is_some(), upper.is_some())),
+            });
+            format!("subscript {:?}", bounds.collect::<Vec<_>>())
+        }
         ExprKind::NamedArg { name, .. } => format!("argument {name}"),
         ExprKind::Field { field, .. } => format!("field {field}"),
         ExprKind::Aggregate(a) => {
-            format!("aggregate {} {} {} {}", a.function, a.distinct, a.star, a.filter.is_some())
+            let order: Vec<_> = a.order_by.iter().map(|key| (key.descending, key.nulls_first)).collect();
+            format!("aggregate {} {} {} {} {order:?}", a.function, a.distinct, a.star, a.filter.is_some())
         }
         ExprKind::Window(w) => format!("window {} {}", w.function, w.window),
         ExprKind::Grouping(args) => format!("grouping {}", args.len()),

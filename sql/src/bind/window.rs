@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::membership::join;
 use super::resolve::Candidate;
 use super::scope::Clause;
-use super::walk::{any, same_frame};
+use super::walk::{find, own_column, same_frame};
 use crate::ir::{
     Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode, FrameRange, Offset, WindowCall, WindowSpec,
 };
@@ -31,6 +31,11 @@ impl Binder<'_> {
         };
         let (args, result) = self.coerce_args(values, &found.args, row.ret, at)?;
         let args: Vec<Expr> = args.into_iter().map(|a| self.unknown_to_text(a)).collect();
+        if call.filter.is_some() && !self.is_kept() {
+            let message = "FILTER is not implemented for non-aggregate window functions";
+            return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
+        }
+        self.check_window_call(call, &args, at)?;
         let window = self.window(over, at)?;
         let ty = self.ty(result);
         let kind = ExprKind::Window(Box::new(WindowCall {
@@ -42,6 +47,23 @@ impl Binder<'_> {
             window,
         }));
         Ok(Expr::new(kind, ty).with_at(at))
+    }
+
+    /// Refuses what no call with OVER takes. A stored definition stays valid.
+    pub(super) fn check_window_call(&self, call: &Function, args: &[Expr], at: Offset) -> Result<()> {
+        let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_kept()) else { return Ok(()) };
+        if let Some(inner) = args.iter().find_map(|arg| find(arg, &|e| matches!(e.kind, ExprKind::Window(_))))
+        {
+            let message = "window function calls cannot be nested";
+            return Err(place(SqlError::new(SqlState::WINDOWING_ERROR, message), inner.at));
+        }
+        let clause = match list.duplicate_treatment {
+            Some(ast::DuplicateTreatment::Distinct) => "DISTINCT",
+            _ if !list.clauses.is_empty() => "aggregate ORDER BY",
+            _ => return Ok(()),
+        };
+        let message = format!("{clause} is not implemented for window functions");
+        Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at))
     }
 
     /// The window that OVER means, as an index into the level's windows.
@@ -278,12 +300,11 @@ impl Binder<'_> {
 
 /// Frame offsets are the same for every row.
 fn check_constant(value: &Expr) -> Result<()> {
-    let own_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0);
-    match any(value, &own_column) {
-        false => Ok(()),
-        true => {
+    match own_column(value) {
+        None => Ok(()),
+        Some(column) => {
             let message = "argument of ROWS must not contain variables";
-            Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), value.at))
+            Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), column.at))
         }
     }
 }

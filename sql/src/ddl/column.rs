@@ -46,7 +46,8 @@ pub(super) fn neutral_text(cx: &ExecContext<'_>, ty: TypeRef, value: &Datum) -> 
         return Ok(None);
     }
     let mut out = vec![];
-    types::output(cx.txn.catalog().snapshot().base_type(ty).oid, value, &Default::default(), &mut out);
+    let io = types::Io { fmt: &Default::default(), lookup: cx.txn.catalog().snapshot(), now: None };
+    io.output(io.base_of(ty.oid), value, &mut out);
     String::from_utf8(out).map(Some).map_err(|_| SqlError::internal("value with invalid text"))
 }
 

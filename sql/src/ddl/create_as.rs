@@ -36,7 +36,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     check_options(&create.options)?;
-    let columns = view::columns(&query, &create.columns, "too many column names were specified")?;
+    let columns = view::columns(cx, &query, &create.columns, "too many column names were specified")?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
     if !is_temporary && create.on_commit != crate::words::OnCommit::PreserveRows {
         let message = "ON COMMIT can only be used on temporary tables";

@@ -103,7 +103,7 @@ async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut Exe
         name: parts(&create.name)?.pop().unwrap_or_default(),
         schema,
         owner: Oid::BOOTSTRAP_ROLE,
-        columns: view::columns(&query, &[], "")?,
+        columns: view::columns(cx, &query, &[], "")?,
         query: stored,
         extension: Some(extension),
         ..Default::default()

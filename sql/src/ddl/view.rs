@@ -3,7 +3,7 @@
 use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, respell, stored, temporary};
-use crate::bind::{Layer, Names, bind_stored, bind_unread, output_type};
+use crate::bind::{Layer, Names, bind_stored, bind_unread};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor, literal_key};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
@@ -19,7 +19,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
     let (query, stored) = kept(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, &create.query))?)?;
     refuse_unchecked(&create.options, &query)?;
     let mut columns =
-        columns(&query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
+        columns(cx, &query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
     let is_temporary = create.temporary || reads_temporary(cx, &stored);
     let (schema, name) = temporary::target(&create.name, is_temporary, cx).await?;
     if is_temporary && !create.temporary {
@@ -138,7 +138,12 @@ pub(super) fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool
 }
 
 /// The columns that a query gives, under the names of a list that may be shorter.
-pub(super) fn columns(query: &Query, names: &[Ident], too_many: &str) -> Result<Vec<Column>> {
+pub(super) fn columns(
+    cx: &ExecContext<'_>,
+    query: &Query,
+    names: &[Ident],
+    too_many: &str,
+) -> Result<Vec<Column>> {
     let targets: Vec<_> = query.targets.iter().filter(|t| !t.junk).collect();
     if names.len() > targets.len() {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, too_many));
@@ -155,7 +160,11 @@ pub(super) fn columns(query: &Query, names: &[Ident], too_many: &str) -> Result<
             let message = format!("column \"{name}\" has pseudo-type {ty}");
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
         }
-        columns.push(Column::new(at as i16 + 1, name, output_type(&target.expr)));
+        columns.push(Column::new(
+            at as i16 + 1,
+            name,
+            query.declared_type(&target.expr, cx.txn.catalog().snapshot()),
+        ));
     }
     Ok(columns)
 }
@@ -173,7 +182,9 @@ fn refuse_other_columns(cx: &ExecContext<'_>, old: &[Column], new: &[Column]) ->
             return Err(refused(message)
                 .with_hint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."));
         }
-        if (old.ty.oid, old.ty.typmod) != (new.ty.oid, new.ty.typmod) {
+        // A view that an earlier build created has the base types of domains.
+        let accepted = [new.ty, names.catalog.base_type(new.ty)];
+        if !accepted.iter().any(|ty| (ty.oid, ty.typmod) == (old.ty.oid, old.ty.typmod)) {
             let name = |ty: TypeRef| names.format_type(ty.oid, ty.typmod);
             return Err(refused(format!(
                 "cannot change data type of view column \"{}\" from {} to {}",

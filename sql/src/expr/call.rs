@@ -34,6 +34,7 @@ pub struct CallContext<'a> {
 /// Runs the statements of the user's functions for an expression.
 pub trait UserFunctions: std::fmt::Debug + Sync {
     /// The answers for arguments of the declared types: one, unless the function returns a set. Fails as it does.
+    /// `types` is what `bind::call_types` gives.
     fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values>;
 
     /// The first `most` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
@@ -78,7 +79,7 @@ impl<'a> CallContext<'a> {
 
     /// For a call with arguments and a result of these types.
     pub(crate) fn kernel<'c>(&'c self, args: &'c [Oid], result: Oid) -> KernelContext<'c> {
-        KernelContext { caller: self, fmt: self.fmt, args, result, columns: &[] }
+        KernelContext { caller: self, fmt: self.fmt, args, result, columns: &[], collation: None }
     }
 
     pub(crate) fn names(&self) -> Names<'a> {

@@ -2,6 +2,7 @@
 
 use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
+use crate::bind::{call_collation, call_types};
 use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
     RowCompareOp, SPREAD, Subscript,
@@ -77,7 +78,9 @@ impl Compiler<'_> {
                 callees: functions
                     .iter()
                     .zip(left.iter().zip(right))
-                    .map(|(f, (l, r))| callee(*f, [l, r], Oid::BOOL))
+                    .map(|(f, (l, r))| {
+                        Ok((callee(*f, [l, r], Oid::BOOL)?, callee(swapped(*f)?, [r, l], Oid::BOOL)?))
+                    })
                     .collect::<Result<_>>()?,
                 left: self.all(left)?,
                 right: self.all(right)?,
@@ -114,7 +117,7 @@ impl Compiler<'_> {
 
     fn call(&self, function: Oid, args: &[Expr], whole: &Expr) -> Result<Node> {
         if function.runs_statements() {
-            let types = args.iter().map(|arg| arg.ty.oid).collect();
+            let types = call_types(args).into();
             return Ok(Node::User { function, types, args: self.all(args)?, site: Box::default() });
         }
         let callee = callee(function, args, whole.ty.oid).map_err(|e| match whole.at {
@@ -237,6 +240,7 @@ fn relabel(node: Node, from: Oid, to: Oid) -> Node {
         is_immutable: true,
         args: Box::new([from]),
         result: to,
+        collation: None,
     };
     Node::Call { callee, args: vec![node] }
 }
@@ -245,17 +249,34 @@ fn coercion(explicit: bool) -> Coercion {
     if explicit { Coercion::Explicit } else { Coercion::Assignment }
 }
 
-fn callee<'e>(function: Oid, args: impl IntoIterator<Item = &'e Expr>, result: Oid) -> Result<Callee> {
+fn callee<'e>(
+    function: Oid,
+    args: impl IntoIterator<Item = &'e Expr> + Clone,
+    result: Oid,
+) -> Result<Callee> {
     let row = Registry::get().proc(function);
     let run = builtin::scalar(function).ok_or_else(|| {
         let name = row.map_or_else(|| function.to_string(), |p| p.name.to_string());
         SqlError::not_built(format!("function {name}"))
     })?;
+    let collation = call_collation(args.clone());
     let args = args.into_iter().map(|e| e.ty.oid).collect();
     // A null array or element is a value to an assignment.
     let stores = matches!(function, ARRAY_STORE | JSONB_STORE | HSTORE_STORE);
     let is_immutable = row.is_none_or(|p| p.volatility == Volatility::Immutable);
-    Ok(Callee { run, strict: row.is_none_or(|p| p.strict) && !stores, is_immutable, args, result })
+    Ok(Callee { run, strict: row.is_none_or(|p| p.strict) && !stores, is_immutable, args, result, collation })
+}
+
+/// The function of the same operator with its operand types swapped: `date < timestamptz` for `timestamptz < date`.
+fn swapped(function: Oid) -> Result<Oid> {
+    let registry = Registry::get();
+    if registry.proc(function).is_some_and(|row| row.args.first() == row.args.last()) {
+        return Ok(function);
+    }
+    let found = registry.operators().iter().find(|o| o.function == function).and_then(|own| {
+        registry.operators_named(own.name).iter().find(|o| (o.left, o.right) == (own.right, own.left))
+    });
+    found.map(|o| o.function).ok_or_else(|| SqlError::not_built("a row comparison of these types"))
 }
 
 fn not_here(what: &str, expr: &Expr) -> SqlError {

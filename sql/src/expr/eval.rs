@@ -4,6 +4,7 @@ use super::builtin::Builtin;
 use super::call::CallContext;
 use super::{DomainRules, routine, special};
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
+use crate::kernels::KernelContext;
 use crate::types::datum::FieldNames;
 use crate::types::{self, Coercion, Datum, Record, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -27,11 +28,15 @@ pub(super) struct Callee {
     /// Actual argument and result types.
     pub(super) args: Box<[Oid]>,
     pub(super) result: Oid,
+    pub(super) collation: Option<Oid>,
 }
 
 impl Callee {
     fn invoke(&self, cx: &EvalContext<'_>, args: &[Datum]) -> Result<Datum> {
-        let run = |call: &CallContext<'_>| self.run.call(call, call.kernel(&self.args, self.result), args);
+        let run = |call: &CallContext<'_>| {
+            let kernel = KernelContext { collation: self.collation, ..call.kernel(&self.args, self.result) };
+            self.run.call(call, kernel, args)
+        };
         if self.is_immutable { run(&cx.call) } else { cx.call.with_current(run) }
     }
 }
@@ -134,7 +139,8 @@ pub(super) enum Node {
     },
     RowCompare {
         op: RowCompareOp,
-        callees: Vec<Callee>,
+        /// Each column's operator, and the same operator for swapped operand types.
+        callees: Vec<(Callee, Callee)>,
         left: Vec<Node>,
         right: Vec<Node>,
     },
@@ -312,7 +318,7 @@ impl Evaluation<'_, '_> {
         types.pop();
         match args.pop() {
             Some(Datum::Array(array)) => {
-                types.resize(types.len() + array.items.len(), array.element);
+                types.resize(types.len() + array.items.len(), self.cx.call.io().base_of(array.element));
                 args.extend(array.items.iter().cloned());
             }
             _ if null_is_empty => {}
@@ -412,13 +418,13 @@ impl Evaluation<'_, '_> {
     fn row_compare(
         &self,
         op: RowCompareOp,
-        callees: &[Callee],
+        callees: &[(Callee, Callee)],
         left: &[Node],
         right: &[Node],
         operand: &Datum,
     ) -> Result<Datum> {
         let mut unknown = false;
-        for ((callee, left), right) in callees.iter().zip(left).zip(right) {
+        for (((callee, swapped), left), right) in callees.iter().zip(left).zip(right) {
             let (left, right) = (self.node(left, operand)?, self.node(right, operand)?);
             let verdict = self.call(callee, &[left.clone(), right.clone()])?;
             match (op, verdict) {
@@ -429,7 +435,7 @@ impl Evaluation<'_, '_> {
                 (_, Datum::Null) => return Ok(Datum::Null),
                 // `a < b` holds, or `b < a` holds: this column decides. Neither: look further.
                 (_, verdict) => {
-                    let reverse = self.call(callee, &[right, left])?;
+                    let reverse = self.call(swapped, &[right, left])?;
                     if special::bool_of(&verdict) != special::bool_of(&reverse) {
                         return Ok(verdict);
                     }

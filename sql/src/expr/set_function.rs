@@ -3,7 +3,7 @@
 use super::CallContext;
 use super::builtin::{Builtin, set_returning};
 use super::routine::check_fields;
-use crate::bind::bind_assignment;
+use crate::bind::{bind_assignment, call_collation, call_types};
 use crate::expr::{Compiled, EvalContext, Slots, compile};
 use crate::ir::{Expr, ExprKind, TableFunction};
 use crate::kernels::KernelContext;
@@ -23,6 +23,7 @@ pub(crate) struct SetFunction {
     args: Vec<Compiled>,
     types: Vec<Oid>,
     result: Oid,
+    collation: Option<Oid>,
     /// The columns that its values spread over; empty where a value is a column.
     columns: Vec<(String, TypeRef)>,
     /// The user's function that it calls.
@@ -52,7 +53,12 @@ pub(crate) fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction>
         Ok(SetFunction {
             kind,
             args: args.iter().map(|a| compile(a, slots)).collect::<Result<_>>()?,
-            types: args.iter().map(|a| a.ty.oid).collect(),
+            types: if function >= Oid::FIRST_USER {
+                call_types(args)
+            } else {
+                args.iter().map(|a| a.ty.oid).collect()
+            },
+            collation: call_collation(args),
             result: expr.ty.oid,
             columns: Vec::new(),
             user: None,
@@ -79,6 +85,7 @@ fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
         kind: Kind::Scalar,
         args,
         types: Vec::new(),
+        collation: None,
         result: expr.ty.oid,
         columns: Vec::new(),
         user: None,
@@ -107,8 +114,11 @@ impl SetFunction {
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
             }
             Kind::Set { ref run, .. } => eval.call.with_current(|call| {
-                let kernel =
-                    KernelContext { columns: &self.columns, ..call.kernel(&self.types, self.result) };
+                let kernel = KernelContext {
+                    columns: &self.columns,
+                    collation: self.collation,
+                    ..call.kernel(&self.types, self.result)
+                };
                 run.call(call, kernel, &args)
             }),
         }

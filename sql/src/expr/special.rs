@@ -71,6 +71,8 @@ pub(super) fn build_array(
     };
     let (mut inner, mut all, mut count) = (None::<Arc<ArrayValue>>, vec![], 0);
     for item in items {
+        // A null array counts as an empty one.
+        let item = if item.is_null() { Datum::array(element, vec![]) } else { item };
         let Datum::Array(array) = item else { return Err(mismatch()) };
         if inner.as_ref().is_some_and(|first| first.dims != array.dims) {
             return Err(mismatch());

@@ -2,7 +2,9 @@
 
 use super::rewrite;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, TABLE_OID};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromColumn, FromIndex, FromItem, FromKind, JoinKind, Query, TABLE_OID, Target,
+};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use rustc_hash::FxHashMap;
@@ -23,11 +25,12 @@ pub(crate) fn expand_ranges(query: &mut Query) -> Result<()> {
         FromKind::Join { merged } => Some((FromIndex(i as u32), merged.clone())),
         _ => None,
     });
+    let joins = joins.collect();
     let mut absent = vec![];
     query.from.iter().for_each(|item| may_be_absent(item, false, &mut absent));
     let rows = (0..query.ranges.len() as u32).map(FromIndex);
     let rows = rows.map(|range| (range, whole_row(query, range, absent.contains(&range))));
-    let meanings = Meanings { joins: joins.collect(), rows: rows.collect() };
+    let meanings = Meanings { joins, rows: rows.collect() };
     rewrite::query(query, 0, &mut |e, depth| expand(e, depth, &meanings))
 }
 
@@ -64,7 +67,7 @@ fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
 }
 
 /// The columns as a row; NULL where there is none, which is not a row of nulls.
-fn whole_row(query: &Query, range: FromIndex, may_be_absent: bool) -> Expr {
+fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Expr {
     let column = |number| ExprKind::Column(ColumnRef { levels_up: 0, range, column: number });
     let entry = &query.ranges[range.0 as usize];
     let fields = entry.columns.iter().map(|c| Expr::new(column(c.number), c.ty)).collect();
@@ -73,15 +76,33 @@ fn whole_row(query: &Query, range: FromIndex, may_be_absent: bool) -> Expr {
     if !may_be_absent {
         return row;
     }
-    // Every row of a table has the table's number. Elsewhere a row of nulls passes for none.
+    // Every row of a table has the table's number. Without a witness a row of nulls passes for none.
     let witness = match entry.kind {
         FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
-        _ => row.clone(),
+        _ => add_witness(query, range).unwrap_or_else(|| row.clone()),
     };
     let is_null = ExprKind::IsNull { arg: Box::new(witness), negated: false };
     let none = Expr::new(ExprKind::Const(Datum::Null), record);
     let arms = vec![(Expr::new(is_null, TypeRef::of(Oid::BOOL)), none)];
     Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(row)) }, record)
+}
+
+/// Gives a subquery whose whole row is read one more column, which is null only where a join finds no row.
+fn add_witness(query: &mut Query, range: FromIndex) -> Option<Expr> {
+    let mut is_read = false;
+    query.for_each_query(0, &mut |inner, levels_up| {
+        let is_row = |e: &Expr| matches!(e.kind, ExprKind::Column(c) if c == ColumnRef { levels_up, range, column: 0 });
+        inner.for_each_expr(&mut |e| is_read |= rewrite::any(e, &is_row));
+    });
+    let entry = &mut query.ranges[range.0 as usize];
+    let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { return None };
+    if !is_read || inner.set_op.is_some() || inner.targets.len() != entry.columns.len() {
+        return None;
+    }
+    let (ty, number) = (TypeRef::of(Oid::BOOL), entry.columns.len() as i16 + 1);
+    inner.targets.push(Target::of(Expr::constant(Datum::Bool(true), ty)));
+    entry.columns.push(FromColumn { name: String::new(), ty, number });
+    Some(Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: number }), ty))
 }
 
 /// The replacement comes from the query that owns the range, so its own columns are as many levels up.

@@ -50,7 +50,7 @@ pub(super) fn plan_procedure(
         |c: &FunctionColumn| OutputColumn { name: c.name.clone(), ty: catalog.base_type(c.ty), origin: None };
     let columns: Vec<OutputColumn> = procedure.columns.iter().map(column).collect();
     let args = bound.args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
-    let types = bound.args.iter().map(|arg| arg.ty.oid).collect();
+    let types = bind::call_types(&bound.args);
     let plan = ProcedurePlan { procedure: procedure.oid, args, types, answers: bound.answers };
     Ok((PlanKind::Procedure(Box::new(plan)), (!columns.is_empty()).then_some(columns)))
 }
@@ -67,7 +67,7 @@ pub(super) fn lone_call(query: &Query) -> Result<Option<CallPlan>> {
     if !function.runs_statements() || !is_lone || !args.iter().all(is_scalar) {
         return Ok(None);
     }
-    let types = args.iter().map(|arg| arg.ty.oid).collect();
+    let types = bind::call_types(args);
     let args = args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
     Ok(Some(CallPlan { function: *function, args, types }))
 }

@@ -5,6 +5,7 @@
 mod push_down;
 
 use crate::bind::conjuncts_of;
+use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
@@ -118,6 +119,11 @@ fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot
     let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
     // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
     let computes = place == Place::Free && query.grouping_sets.is_none();
+    // Two names of one column are two grouping keys.
+    let repeats = |at: usize| inner.targets[..at].iter().any(|t| same_expr(&t.expr, &inner.targets[at].expr));
+    if query.grouping_sets.is_some() && (0..inner.targets.len()).any(repeats) {
+        return false;
+    }
     plain && (computes || only_columns()) && can_move && !is_read_whole(query, range)
 }
 

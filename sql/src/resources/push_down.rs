@@ -1,8 +1,10 @@
-//! DataFusion's rule that moves conditions below joins, without its one wrong step.
+//! DataFusion's rule that moves conditions below joins, without its wrong steps.
 //!
 //! From `a.x = b.x AND f(a.x)` it infers `f(b.x)`, also where `f` has effects: they would then happen for rows of `b` that
 //! nobody has asked about. It infers only over keys that are bare columns, so in such a plan they wear an alias meanwhile.
 //! This can go when `infer_join_predicates` passes over volatile conditions.
+//!
+//! It also moves a condition that reads no column below any node, even one that makes a row out of an empty input.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -19,12 +21,28 @@ impl OptimizerRule for PushDown {
     }
 
     fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let push =
-            |plan: LogicalPlan| plan.transform_down_with_subqueries(|node| self.0.rewrite(node, config));
+        let push = |plan: LogicalPlan| {
+            plan.transform_down_with_subqueries(|node| match &node {
+                LogicalPlan::Filter(filter) if has_row_without_input(&filter.input) => {
+                    Ok(Transformed::no(node))
+                }
+                _ => self.0.rewrite(node, config),
+            })
+        };
         if !plan.exists(|node| Ok(condition(node).is_some_and(Expr::is_volatile)))? {
             return push(plan);
         }
         push(with_keys(plan, |key| key.alias("key"))?)?.map_data(|plan| with_keys(plan, Expr::unalias))
+    }
+}
+
+/// Whether the node below any filters aggregates without keys, or may do so for a grouping set.
+fn has_row_without_input(node: &LogicalPlan) -> bool {
+    match node {
+        LogicalPlan::Filter(filter) => has_row_without_input(&filter.input),
+        LogicalPlan::Aggregate(aggregate) => aggregate.group_expr.is_empty(),
+        LogicalPlan::Extension(extension) => extension.node.name() == "GroupingSets",
+        _ => false,
     }
 }
 

@@ -94,8 +94,8 @@ pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
 }
 
 /// Appends a value's binary form.
-pub fn send(ty: Oid, value: &Datum, out: &mut Vec<u8>) {
-    types::send(ty, value, out);
+pub fn send(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
+    CallContext::new(info, &info.catalog).io().send(ty, value, out);
 }
 
 /// A type's name as SQL writes it.

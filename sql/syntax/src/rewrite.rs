@@ -23,10 +23,13 @@
 //! | `collation for (a)` | `pg_collation_for(a)` |
 //! | `set a[1] = b` | `set a.⟨[1]⟩ = b`; so too in the columns of INSERT |
 //! | `grouping sets (a, grouping sets (b, c))` | `grouping sets (a, b, c)` |
+//! | `rollup ((a) + 1)` | `rollup (((a) + 1))` |
 //! | `where current of c` | `where ⟨current of c⟩` |
 //! | `fetch first (a + b) rows with ties` | `limit (a + b) fetch first ⟨limit⟩ rows with ties` |
 //! | `merge into t using a join b on x on y` | `merge into t using (a join b on x) on y` |
 //! | `then insert default values` | `then insert values (⟨default values⟩)` |
+
+mod grouping;
 
 use super::{conflict, element, locking, only, traversal, xml};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
@@ -109,7 +112,10 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
     let mut i = 0;
     while i < tokens.len() {
         match tokens[i].token {
-            Token::LParen => open.push(i),
+            Token::LParen => {
+                grouping::enclose_key(&mut tokens, &open, i);
+                open.push(i);
+            }
             Token::RParen => drop(open.pop()),
             Token::Period if i > 0 && is_all_fields(&tokens, i) => {
                 tokens[i + 1] = mark(ALL_FIELDS, tokens[i + 1].span);
@@ -153,7 +159,9 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("search" | "cycle", _, _) if i > 0 && tokens[i - 1].token == Token::RParen => {
                 traversal::rewrite(&mut tokens, i);
             }
-            ("grouping", "sets", _) if is_paren(&tokens, i + 2) && is_among_sets(&tokens, &open) => {
+            ("grouping", "sets", _)
+                if is_paren(&tokens, i + 2) && grouping::is_among_sets(&tokens, &open) =>
+            {
                 if let Some(close) = conflict::closing(&tokens, i + 2) {
                     tokens.remove(close);
                     tokens.drain(i..i + 3);
@@ -403,13 +411,6 @@ fn end_of_offset(tokens: &[TokenWithSpan], offset: usize) -> usize {
         depth == 0 && matches!(word_at(tokens, *at), "for" | "on" | "returning")
     };
     (offset..tokens.len()).find(ends).unwrap_or(tokens.len())
-}
-
-/// Whether the innermost of the open parentheses is that of GROUPING SETS.
-fn is_among_sets(tokens: &[TokenWithSpan], open: &[usize]) -> bool {
-    open.last().is_some_and(|at| {
-        *at > 1 && (word_at(tokens, at - 2), word_at(tokens, at - 1)) == ("grouping", "sets")
-    })
 }
 
 /// Where ROW or ROWS stands behind the count of FETCH.

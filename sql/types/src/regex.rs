@@ -7,12 +7,15 @@
 //!    match as long (or, when its first quantifier is a lazy one, as short) as can be, then each part from the left.
 //!    `flat` does the same faster for patterns of a simple shape.
 //!
-//! Collation C: case and character classes know ASCII only.
+//! `alphabet` has the cases and character classes, which depend on the collation.
 
+mod alphabet;
 mod flat;
 mod matcher;
 mod parse;
 mod tree;
+
+pub use alphabet::Alphabet;
 
 use crate::{Result, SqlError, SqlState};
 use flat::Flat;
@@ -26,6 +29,7 @@ const CACHE_SIZE: usize = 32;
 /// Options of a pattern.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Flags {
+    pub alphabet: Alphabet,
     pub ignore_case: bool,
     /// `.` and negated brackets do not match a newline (n, p).
     pub dot_excludes_newline: bool,

@@ -53,7 +53,7 @@ fn nested(
         if depth + 1 < array.dims.len() {
             out.push(nested(cx, array, depth + 1, items)?);
         } else if let Some(item) = items.next() {
-            out.push(to_tree(cx, array.element, item)?);
+            out.push(to_tree(cx, cx.io().base_of(array.element), item)?);
         }
     }
     Ok(Json::Array(out))
@@ -137,7 +137,7 @@ fn write_nested(
         if depth + 1 < array.dims.len() {
             write_nested(cx, array, depth + 1, items, Layout::Plain, out)?;
         } else if let Some(item) = items.next() {
-            write(cx, array.element, item, Layout::Plain, out)?;
+            write(cx, cx.io().base_of(array.element), item, Layout::Plain, out)?;
         }
     }
     out.push(b']');

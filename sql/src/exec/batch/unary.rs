@@ -191,7 +191,7 @@ impl PartialOrd for UnaryNode {
 
 impl UserDefinedLogicalNodeCore for UnaryNode {
     fn name(&self) -> &str {
-        "Unary"
+        name_of(&self.work)
     }
 
     fn inputs(&self) -> Vec<&LogicalPlan> {

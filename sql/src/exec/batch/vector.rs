@@ -99,6 +99,11 @@ impl Vector {
             && arrow_type(returns) == arrow_type(self.row.ret)
     }
 
+    /// Whether this collation of an argument changes the result. The forms for columns know only collation C.
+    pub(super) fn depends_on(&self, collation: Oid) -> bool {
+        crate::bind::with_language(collation).is_some() && kernels::regexp::takes_pattern(self.row)
+    }
+
     /// The function in a plan of DataFusion.
     pub(super) fn function(&'static self, env: &Arc<QueryEnv>) -> ScalarUDF {
         let signature = Signature::variadic_any(Volatility::Immutable);

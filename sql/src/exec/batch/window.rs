@@ -1,6 +1,10 @@
 //! Window functions over a sorted input, a partition at a time, by their definition: for every row
 //! its frame is found, then the call is computed over the frame's rows.
 
+mod frame;
+
+pub(super) use frame::{Bound, FrameSpec, RangeLimits};
+
 use super::column::ColumnReader;
 use super::env::QueryEnv;
 use crate::ir::{FrameExclude, FrameMode};
@@ -29,36 +33,6 @@ pub(super) struct WindowWork {
     pub(super) order: Vec<CallOrder>,
     pub(super) frame: FrameSpec,
     pub(super) calls: Vec<WindowFunction>,
-}
-
-/// A frame whose offsets are known.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct FrameSpec {
-    pub(super) mode: FrameMode,
-    pub(super) start: Bound,
-    pub(super) end: Bound,
-    pub(super) exclude: FrameExclude,
-    pub(super) range: Option<RangeLimits>,
-}
-
-/// RANGE with an offset: positions among the columns read of the sort key and of its limits.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RangeLimits {
-    pub(super) ty: Oid,
-    pub(super) key: usize,
-    pub(super) start: Option<usize>,
-    pub(super) end: Option<usize>,
-    pub(super) descending: bool,
-}
-
-/// Rows or groups of peers away from the current row.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Bound {
-    UnboundedPreceding,
-    Preceding(u64),
-    CurrentRow,
-    Following(u64),
-    UnboundedFollowing,
 }
 
 pub(super) struct WindowFunction {
@@ -204,7 +178,8 @@ fn partition_values(
 ) -> Result<()> {
     let first = out.len();
     out.resize_with(first + rows.len(), Vec::new);
-    let partition = Partition { work, env, rows, peers: peers(work, rows) };
+    let frame = work.frame.with_offsets(work.frame.offsets.map(|at| at.map(|at| &rows[0][at])))?;
+    let partition = Partition { frame, env, rows, peers: peers(work, rows) };
     for call in &work.calls {
         let values = partition.call(call)?;
         for (row, value) in out[first..].iter_mut().zip(values) {
@@ -228,7 +203,7 @@ fn peers(work: &WindowWork, rows: &[Vec<Datum>]) -> Vec<usize> {
 }
 
 struct Partition<'p> {
-    work: &'p WindowWork,
+    frame: FrameSpec,
     env: &'p QueryEnv,
     rows: &'p [Vec<Datum>],
     peers: Vec<usize>,
@@ -327,7 +302,7 @@ impl Partition<'_> {
     /// The rows of a row's frame, `from` that place on. Any of them is reached at once.
     fn frame(&self, row: usize, from: usize) -> FrameRows {
         let (all, own) = (self.range(row), row..row + 1);
-        let (excluded, spared) = match self.work.frame.exclude {
+        let (excluded, spared) = match self.frame.exclude {
             FrameExclude::NoOthers => (0..0, 0..0),
             FrameExclude::CurrentRow => (own, 0..0),
             FrameExclude::Group => (self.group(row), 0..0),
@@ -339,7 +314,7 @@ impl Partition<'_> {
 
     fn range(&self, row: usize) -> Range<usize> {
         let count = self.rows.len();
-        let frame = &self.work.frame;
+        let frame = &self.frame;
         let limits = frame.range.as_ref();
         let start = match (frame.start, limits.and_then(|l| Some((l, l.start?)))) {
             (Bound::UnboundedPreceding, _) => 0,
@@ -363,8 +338,9 @@ impl Partition<'_> {
             return self.group(row);
         }
         let is_null = |row: &Vec<Datum>| row[limits.key].is_null();
-        let first = self.rows.partition_point(is_null);
-        let last = first + self.rows[first..].partition_point(|row| !is_null(row));
+        // The nulls are all before this row, or all after it.
+        let first = self.rows[..row].partition_point(is_null);
+        let last = row + self.rows[row..].partition_point(|row| !is_null(row));
         let rows = &self.rows[first..last];
         let limit = &self.rows[row][limit];
         let order = |row: &Vec<Datum>| {
@@ -377,7 +353,7 @@ impl Partition<'_> {
 
     /// The rows at a bound: one row in ROWS mode, a group of peers otherwise.
     fn edge(&self, row: usize, bound: Bound) -> Range<usize> {
-        let groups = self.work.frame.mode != FrameMode::Rows;
+        let groups = self.frame.mode != FrameMode::Rows;
         let here = if groups { self.peers[row] as i64 } else { row as i64 };
         let clamp = |n: u64| i64::try_from(n).unwrap_or(i64::MAX / 2).min(i64::MAX / 2);
         let at = match bound {
@@ -397,8 +373,8 @@ impl Partition<'_> {
         let params = [];
         let eval = self.env.eval(&params);
         let cx = eval.call.kernel(&call.types, call.returns);
-        let grows = matches!(self.work.frame.start, Bound::UnboundedPreceding)
-            && self.work.frame.exclude == FrameExclude::NoOthers;
+        let grows = matches!(self.frame.start, Bound::UnboundedPreceding)
+            && self.frame.exclude == FrameExclude::NoOthers;
         let mut values: Vec<Datum> = Vec::with_capacity(self.rows.len());
         let (mut done, mut state) = (0, kernel.start());
         for row in 0..self.rows.len() {

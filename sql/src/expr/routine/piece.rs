@@ -52,7 +52,11 @@ fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
         (Some(one), Some(other)) => {
             Arc::ptr_eq(one, other)
                 || one.names == other.names
-                    && one.fields.iter().zip(&other.fields).all(|(a, b)| a.base.oid == b.base.oid)
+                    && one
+                        .fields
+                        .iter()
+                        .zip(&other.fields)
+                        .all(|(a, b)| (a.base.oid, a.base.collation) == (b.base.oid, b.base.collation))
         }
         _ => false,
     }
@@ -104,10 +108,13 @@ impl Frame {
             others.map(|(_, name)| name).chain(&self.tables).map(|(name, slot)| (name.as_str(), Some(*slot)));
         let variables: Vec<(&str, Option<Slot>)> = numbered.chain(named).collect();
         let (mut params, mut sources, mut guards) = (vec![], vec![], vec![]);
+        let mut collations = vec![];
         for (of, (name, slot)) in (0..).zip(&variables) {
             let ty = slot.map_or(Oid::TEXT, |slot| self.types[slot].ty.oid);
             params.push(NamedParam { name: (*name).to_owned(), field: None, of, ty });
             sources.push(slot.map(|slot| (slot, None)));
+            let own = slot.map_or(Oid::NONE, |slot| self.types[slot].ty.collation);
+            collations.push(env.routine.signature.collation.unwrap_or(own));
             guards.extend(slot.map(|slot| (slot, ty, self.types[slot].row.clone())));
         }
         for (of, (name, slot)) in (0..).zip(&variables) {
@@ -116,11 +123,12 @@ impl Frame {
                 let (name, field) = ((*name).to_owned(), Some(field.to_string()));
                 params.push(NamedParam { name, field, of, ty: own.base.oid });
                 sources.push(slot.map(|slot| (slot, Some(at))));
+                collations.push(own.base.collation);
             }
         }
         let set = env.call.session.settings.get("plpgsql.variable_conflict");
-        let params = match (ParamTypes::named(params), program.conflict.as_ref().or(set).map(String::as_str))
-        {
+        let params = ParamTypes::named(params).with_collations(collations);
+        let params = match (params, program.conflict.as_ref().or(set).map(String::as_str)) {
             (params, conflict) if program.is_sql || conflict == Some("use_column") => params.behind_columns(),
             (params, Some("use_variable")) => params.before_columns(),
             (params, _) => params,

@@ -25,6 +25,8 @@ pub(crate) struct Signature {
     /// Those that a call gives.
     pub(super) inputs: Vec<Slot>,
     pub(crate) answer: Answer,
+    /// The linguistic collation of the call, which its collatable variables take.
+    pub(super) collation: Option<Oid>,
 }
 
 #[derive(Debug)]
@@ -45,7 +47,7 @@ fn undeclared(program: &Program) -> Vec<Typed> {
 }
 
 impl Signature {
-    /// That of a function which is called with values of these types.
+    /// That of a function which is called with values of these types, as `bind::call_types` lists them.
     pub(super) fn of(
         function: &FunctionDescriptor,
         types: &[Oid],
@@ -79,6 +81,7 @@ impl Signature {
             may_run_in_place: !function.returns_set && !function.has_own_session(),
             variables,
             inputs,
+            collation: types.get(function.args.len()).copied(),
             answer: Answer { typed, variables: outputs, gives: gives(function) },
         })
     }
@@ -102,6 +105,7 @@ impl Signature {
             may_run_in_place: false,
             variables: undeclared(&program),
             inputs: vec![],
+            collation: None,
             answer,
         };
         Ok((program, signature))

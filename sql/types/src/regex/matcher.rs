@@ -42,7 +42,7 @@ impl Matcher<'_> {
     /// Where the node can end when it begins at any of the places.
     fn ends(&self, node: &Node, from: &[usize]) -> Places {
         match node {
-            Node::Empty | Node::Back(_) => from.to_vec(),
+            Node::Empty | Node::Back { .. } => from.to_vec(),
             Node::Set(set) => {
                 let step =
                     |at: &usize| self.after(*at).filter(|c| set.contains(*c)).map(|c| at + c.len_utf8());

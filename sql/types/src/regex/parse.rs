@@ -12,7 +12,9 @@ const MOST_DEPTH: usize = 500;
 /// The tree and the number of its groups.
 pub(super) fn parse(pattern: &str, flags: Flags) -> Result<(Node, usize)> {
     let (mut pattern, mut flags) = (pattern, flags);
-    if let Some(rest) = pattern.strip_prefix("***=") {
+    if flags.literal {
+        // A plain string has no directors.
+    } else if let Some(rest) = pattern.strip_prefix("***=") {
         (pattern, flags.literal) = (rest, true);
     } else if let Some(rest) = pattern.strip_prefix("***:") {
         (pattern, flags.literal, flags.basic) = (rest, false, false);
@@ -167,7 +169,7 @@ impl Parser<'_> {
 
     fn character(&self, c: char) -> Node {
         let set = Set::one(c);
-        Node::Set(if self.flags.ignore_case { set.fold_case() } else { set })
+        Node::Set(if self.flags.ignore_case { self.flags.alphabet.fold_case(&set) } else { set })
     }
 
     fn go_deeper(&mut self) -> Result<()> {
@@ -311,8 +313,8 @@ impl Parser<'_> {
                 self.capturing("\\)")
             }
             Some('{') => Err(invalid("quantifier operand invalid")),
-            Some('<') => Ok(Node::Place(Place::WordStart)),
-            Some('>') => Ok(Node::Place(Place::WordEnd)),
+            Some('<') => Ok(Node::Place(Place::WordStart(self.flags.alphabet))),
+            Some('>') => Ok(Node::Place(Place::WordEnd(self.flags.alphabet))),
             Some(digit @ '1'..='9') => self.back_reference(digit as usize - '0' as usize),
             Some(c) => Ok(self.character(c)),
         }
@@ -320,7 +322,7 @@ impl Parser<'_> {
 
     fn back_reference(&self, number: usize) -> Result<Node> {
         match self.closed.get(number - 1) {
-            Some(true) => Ok(Node::Back(number)),
+            Some(true) => Ok(Node::Back { number, ignore_case: self.flags.ignore_case }),
             _ => Err(invalid("invalid backreference number")),
         }
     }
@@ -331,11 +333,11 @@ impl Parser<'_> {
         Ok(match c {
             'A' => Node::Place(Place::TextStart),
             'Z' => Node::Place(Place::TextEnd),
-            'm' => Node::Place(Place::WordStart),
-            'M' => Node::Place(Place::WordEnd),
-            'y' => Node::Place(Place::WordEdge),
-            'Y' => Node::Place(Place::NoWordEdge),
-            'd' | 's' | 'w' | 'D' | 'S' | 'W' => Node::Set(shorthand(c)),
+            'm' => Node::Place(Place::WordStart(self.flags.alphabet)),
+            'M' => Node::Place(Place::WordEnd(self.flags.alphabet)),
+            'y' => Node::Place(Place::WordEdge(self.flags.alphabet)),
+            'Y' => Node::Place(Place::NoWordEdge(self.flags.alphabet)),
+            'd' | 's' | 'w' | 'D' | 'S' | 'W' => Node::Set(self.flags.alphabet.shorthand(c)),
             '1'..='9' => return self.numeric_escape(c),
             c => {
                 let c = self.character_escape(c)?;
@@ -401,7 +403,10 @@ impl Parser<'_> {
 
     /// A bracket expression; the opening bracket is read.
     fn bracket(&mut self) -> Result<Node> {
-        for (text, place) in [("[:<:]]", Place::WordStart), ("[:>:]]", Place::WordEnd)] {
+        for (text, place) in [
+            ("[:<:]]", Place::WordStart(self.flags.alphabet)),
+            ("[:>:]]", Place::WordEnd(self.flags.alphabet)),
+        ] {
             if self.eat(text) {
                 return Ok(Node::Place(place));
             }
@@ -435,7 +440,7 @@ impl Parser<'_> {
         }
         let mut set = Set::new(ranges);
         if self.flags.ignore_case {
-            set = set.fold_case();
+            set = self.flags.alphabet.fold_case(&set);
         }
         if negated {
             let mut excluded = set.ranges().to_vec();
@@ -453,7 +458,10 @@ impl Parser<'_> {
         match c {
             '[' if self.eat(":") => {
                 let (name, rest) = self.rest.split_once(":]").ok_or_else(unbalanced)?;
-                let set = class(name).ok_or_else(|| invalid("invalid character class"))?;
+                let name =
+                    if self.flags.ignore_case && matches!(name, "lower" | "upper") { "alpha" } else { name };
+                let set =
+                    self.flags.alphabet.class(name).ok_or_else(|| invalid("invalid character class"))?;
                 self.rest = rest;
                 Ok(Item::Class(set))
             }
@@ -470,7 +478,7 @@ impl Parser<'_> {
             '\\' if !self.flags.basic => {
                 let c = self.next().ok_or_else(|| invalid("invalid escape \\ sequence"))?;
                 match c {
-                    'd' | 's' | 'w' | 'D' | 'S' | 'W' => Ok(Item::Class(shorthand(c))),
+                    'd' | 's' | 'w' | 'D' | 'S' | 'W' => Ok(Item::Class(self.flags.alphabet.shorthand(c))),
                     '1'..='7' => self.octal(c).map(Item::One),
                     c => self.character_escape(c).map(Item::One),
                 }
@@ -485,39 +493,6 @@ impl Parser<'_> {
 enum Item {
     One(char),
     Class(Set),
-}
-
-/// `\d`, `\s`, `\w` and their opposites.
-fn shorthand(letter: char) -> Set {
-    let name = match letter.to_ascii_lowercase() {
-        'd' => "digit",
-        's' => "space",
-        _ => "word",
-    };
-    let set = class(name).unwrap_or_else(|| Set::new(Vec::new()));
-    if letter.is_ascii_uppercase() { set.complement() } else { set }
-}
-
-/// A named class in collation C.
-fn class(name: &str) -> Option<Set> {
-    let is: fn(char) -> bool = match name {
-        "alnum" => |c| c.is_ascii_alphanumeric(),
-        "alpha" => |c| c.is_ascii_alphabetic(),
-        "blank" => |c| matches!(c, ' ' | '\t'),
-        "cntrl" => |c| c.is_ascii_control(),
-        "digit" => |c| c.is_ascii_digit(),
-        "graph" => |c| c.is_ascii_graphic(),
-        "lower" => |c| c.is_ascii_lowercase(),
-        "print" => |c| c.is_ascii_graphic() || c == ' ',
-        "punct" => |c| c.is_ascii_punctuation(),
-        "space" => |c| matches!(c, ' ' | '\t'..='\r'),
-        "upper" => |c| c.is_ascii_uppercase(),
-        "xdigit" => |c| c.is_ascii_hexdigit(),
-        "word" => super::tree::is_word,
-        "ascii" => return Some(Set::new(vec![(0, 127)])),
-        _ => return None,
-    };
-    Some(Set::new((0..128).filter(|c| char::from_u32(*c).is_some_and(is)).map(|c| (c, c)).collect()))
 }
 
 fn without_groups(node: Node) -> Node {

@@ -1,5 +1,7 @@
 //! A pattern as a tree, and the tree in the notation of the `fancy-regex` crate.
 
+use super::Alphabet;
+
 /// Part of a pattern.
 #[derive(Clone, Debug)]
 pub(super) enum Node {
@@ -24,7 +26,10 @@ pub(super) enum Node {
     },
     /// A capturing group by its number from 1.
     Group(usize, Box<Node>),
-    Back(usize),
+    Back {
+        number: usize,
+        ignore_case: bool,
+    },
 }
 
 /// How much a repetition wants.
@@ -42,11 +47,11 @@ pub(super) enum Place {
     TextEnd,
     LineStart,
     LineEnd,
-    WordStart,
-    WordEnd,
+    WordStart(Alphabet),
+    WordEnd(Alphabet),
     /// `\y`, and `\Y` for its opposite.
-    WordEdge,
-    NoWordEdge,
+    WordEdge(Alphabet),
+    NoWordEdge(Alphabet),
 }
 
 /// Characters as sorted ranges that do not touch.
@@ -123,11 +128,9 @@ impl Set {
 
     fn write(&self, out: &mut String) {
         // The crate has no surrogates.
-        let halves = |(from, to): &(u32, u32)| match (*from, *to) {
-            (from, to) if from < 0xd800 && to > 0xdfff => vec![(from, 0xd7ff), (0xe000, to)],
-            range => vec![range],
-        };
-        let ranges: Vec<(u32, u32)> = self.0.iter().flat_map(halves).collect();
+        let halves = |&(from, to): &(u32, u32)| [(from, to.min(0xd7ff)), (from.max(0xe000), to)];
+        let ranges: Vec<(u32, u32)> =
+            self.0.iter().flat_map(halves).filter(|(from, to)| from <= to).collect();
         match ranges.as_slice() {
             [] => out.push_str("[a&&b]"),
             [(from, to)]
@@ -144,41 +147,34 @@ impl Set {
     }
 }
 
-/// The characters of a word in collation C.
-const WORD: &str = "[0-9A-Za-z_]";
-
-/// Whether a character belongs to a word.
-pub(super) fn is_word(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
-}
-
 impl Place {
     /// Whether the condition holds between two characters.
     pub(super) fn holds(self, before: Option<char>, after: Option<char>) -> bool {
-        let (left, right) = (before.is_some_and(is_word), after.is_some_and(is_word));
+        let words = |of: Alphabet| [before, after].map(|c| c.is_some_and(|c| of.is_word(c)));
         match self {
             Place::TextStart => before.is_none(),
             Place::TextEnd => after.is_none(),
             Place::LineStart => before.is_none_or(|c| c == '\n'),
             Place::LineEnd => after.is_none_or(|c| c == '\n'),
-            Place::WordStart => !left && right,
-            Place::WordEnd => left && !right,
-            Place::WordEdge => left != right,
-            Place::NoWordEdge => left == right,
+            Place::WordStart(of) => words(of) == [false, true],
+            Place::WordEnd(of) => words(of) == [true, false],
+            Place::WordEdge(of) => matches!(words(of), [true, false] | [false, true]),
+            Place::NoWordEdge(of) => matches!(words(of), [true, true] | [false, false]),
         }
     }
 
     fn write(self, out: &mut String) {
-        let (start, end) = (format!("(?<!{WORD})(?={WORD})"), format!("(?<={WORD})(?!{WORD})"));
+        let start = |of: Alphabet| format!("(?<!{0})(?={0})", of.word_pattern());
+        let end = |of: Alphabet| format!("(?<={0})(?!{0})", of.word_pattern());
         match self {
             Place::TextStart => out.push_str("\\A"),
             Place::TextEnd => out.push_str("\\z"),
             Place::LineStart => out.push_str("(?m:^)"),
             Place::LineEnd => out.push_str("(?m:$)"),
-            Place::WordStart => out.push_str(&start),
-            Place::WordEnd => out.push_str(&end),
-            Place::WordEdge => out.push_str(&format!("(?:{start}|{end})")),
-            Place::NoWordEdge => out.push_str(&format!("(?!{start})(?!{end})")),
+            Place::WordStart(of) => out.push_str(&start(of)),
+            Place::WordEnd(of) => out.push_str(&end(of)),
+            Place::WordEdge(of) => out.push_str(&format!("(?:{}|{})", start(of), end(of))),
+            Place::NoWordEdge(of) => out.push_str(&format!("(?!{})(?!{})", start(of), end(of))),
         }
     }
 }
@@ -195,7 +191,7 @@ impl Node {
     }
 
     pub(super) fn has_back_reference(&self) -> bool {
-        matches!(self, Node::Back(_)) || self.children().iter().any(Node::has_back_reference)
+        matches!(self, Node::Back { .. }) || self.children().iter().any(Node::has_back_reference)
     }
 
     pub(super) fn has_groups(&self) -> bool {
@@ -260,7 +256,8 @@ impl Node {
                 node.write(out);
                 out.push(')');
             }
-            Node::Back(number) => out.push_str(&format!("(?:\\{number})")),
+            Node::Back { number, ignore_case: false } => out.push_str(&format!("(?:\\{number})")),
+            Node::Back { number, ignore_case: true } => out.push_str(&format!("(?i:\\{number})")),
         }
     }
 }

@@ -340,7 +340,7 @@ fn output_level(
 }
 
 fn output_item(io: &Io<'_>, element: Oid, item: &Datum, delimiter: char, out: &mut Vec<u8>) {
-    let Some(text) = io.to_text(element, item) else { return out.extend_from_slice(b"NULL") };
+    let Some(text) = io.to_text(io.base_of(element), item) else { return out.extend_from_slice(b"NULL") };
     let quoted = text.is_empty()
         || text.eq_ignore_ascii_case("null")
         || text.contains(|c: char| matches!(c, '"' | '\\' | '{' | '}') || c == delimiter || is_space(c));
@@ -378,7 +378,7 @@ pub(super) fn send_item(io: &Io<'_>, ty: Oid, item: &Datum, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&(-1i32).to_be_bytes());
     if !item.is_null() {
-        io.send(ty, item, out);
+        io.send(io.base_of(ty), item, out);
         let len = (out.len() - start - 4) as i32;
         out[start..start + 4].copy_from_slice(&len.to_be_bytes());
     }

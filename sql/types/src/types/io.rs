@@ -86,6 +86,11 @@ impl<'a> Io<'a> {
         Registry::get().array_element(ty).or_else(|| self.lookup.array_element(ty))
     }
 
+    /// The base type of a domain; any other type itself. An array names its elements' type as declared.
+    pub fn base_of(&self, ty: Oid) -> Oid {
+        if ty < Oid::FIRST_USER { ty } else { self.lookup.domain_base(ty).map_or(ty, |base| base.oid) }
+    }
+
     /// Reads a type's text form. A modifier is enforced as the type's input function does: a
     /// too long `varchar(n)` is an error.
     pub fn input(&self, ty: TypeRef, text: &str) -> Result<Datum> {

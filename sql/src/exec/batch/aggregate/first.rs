@@ -1,7 +1,7 @@
 //! The first value of each group: what a group carries along beside its keys.
 //!
-//! Groups are numbered in the order in which their first rows come, so the values of a batch's new
-//! groups, one after the other, are already the answer.
+//! The new groups of a batch get the next numbers, so their values are appended. Among themselves they are numbered in
+//! any order: keys whose hashes collide come last.
 
 use crate::SqlError;
 use crate::exec::batch::column::arrow_type;
@@ -92,12 +92,12 @@ impl GroupsAccumulator for Firsts {
         values: &[ArrayRef],
         group_indices: &[usize],
         _: Option<&BooleanArray>,
-        _: usize,
+        total: usize,
     ) -> DfResult<()> {
-        let mut rows = vec![];
-        for (row, group) in group_indices.iter().enumerate() {
-            if *group == self.groups + rows.len() {
-                rows.push(row as u32);
+        let mut rows = vec![0; total - self.groups];
+        for (row, group) in group_indices.iter().enumerate().rev() {
+            if let Some(new) = group.checked_sub(self.groups) {
+                rows[new] = row as u32;
             }
         }
         if !rows.is_empty() {

@@ -2,7 +2,6 @@
 
 use super::expr::{is_volatile, ranges};
 use super::from::{has_subquery, reads_system_column};
-use super::group::for_each_output;
 use super::{Lowerer, Rel};
 use crate::exec::batch::key::key_expr;
 use crate::exec::batch::unary::{UnaryNode, Work};
@@ -76,7 +75,7 @@ impl Lowerer {
         // ORDER BY repeats what the select list has.
         let sorted = query.order_by.iter().map(|key| fingerprint(key.value())).collect::<Result<Vec<_>>>()?;
         let mut known: Vec<(String, Expr)> = vec![];
-        for_each_output(query, &mut |output| {
+        query.for_each_output(&mut |output| {
             let is_key = sorted.contains(&fingerprint(output)?);
             rewrite::replace(output, &mut |e| {
                 let ExprKind::Aggregate(call) = &e.kind else { return Ok(None) };
@@ -109,7 +108,7 @@ impl Lowerer {
         let prints = query.group_by.iter().map(fingerprint).collect::<Result<Vec<_>>>()?;
         let rel = self.pinned_values(rel, &mut query.group_by)?;
         let keys = query.group_by.clone();
-        for_each_output(query, &mut |output| {
+        query.for_each_output(&mut |output| {
             rewrite::replace(output, &mut |e| {
                 if matches!(e.kind, ExprKind::Aggregate(_)) {
                     return Ok(Some(e.clone()));

@@ -103,6 +103,9 @@ impl Lowerer {
         allowed: Failure,
     ) -> Result<Option<DfExpr>> {
         let Some(vector) = vector::find(function) else { return Ok(None) };
+        if args.iter().any(|arg| vector.depends_on(arg.ty.collation)) {
+            return Ok(None);
+        }
         let fails = allowed == Failure::Never && vector.failure == Failure::Possible;
         if fails || !vector.fits(args.iter().map(|arg| arg.ty.oid), call.ty.oid) || is_deep(call) {
             return Ok(None);

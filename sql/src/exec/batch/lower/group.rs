@@ -1,5 +1,6 @@
 //! Aggregates, GROUP BY, HAVING and DISTINCT.
 
+use super::expr::is_volatile;
 use super::grouping_sets::grouping_value;
 use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
@@ -31,12 +32,12 @@ use std::sync::Arc;
 impl Lowerer {
     /// One row a group. What stands above reads grouping expressions and aggregates as columns.
     pub(super) fn group(&mut self, rel: Rel, query: &mut Query) -> Result<Rel> {
-        let rel = self.grouped_set_calls(rel, query)?;
+        let mut rel = self.grouped_set_calls(rel, query)?;
         simplify(query, &self.env.catalog)?;
         let mut keys = query.group_by.clone();
         let mut calls: Vec<(Aggregate, TypeRef)> = vec![];
         let mut known: FxHashMap<String, usize> = FxHashMap::default();
-        for_each_output(query, &mut |e| {
+        query.for_each_output(&mut |e| {
             e.walk(&mut |e| {
                 if let ExprKind::Aggregate(call) = &e.kind
                     && let Ok(print) = fingerprint(e)
@@ -48,6 +49,9 @@ impl Lowerer {
             });
             Ok(())
         })?;
+        for (call, _) in &mut calls {
+            rel = self.volatile_filter(rel, call.filter.as_mut())?;
+        }
         // Arguments may hold subqueries; keys too.
         let mut args: Vec<Expr> = calls.iter().flat_map(|(call, _)| argument_exprs(call)).collect();
         let prints = keys.iter().map(fingerprint).collect::<Result<Vec<_>>>()?;
@@ -75,6 +79,18 @@ impl Lowerer {
         self.filter(rel, &conjuncts)
     }
 
+    /// Makes a volatile FILTER a column: the call and each of its arguments read it.
+    pub(super) fn volatile_filter(&mut self, rel: Rel, filter: Option<&mut Expr>) -> Result<Rel> {
+        let Some(filter) = filter.filter(|filter| is_volatile(filter)) else { return Ok(rel) };
+        let Rel { plan, mut scope } = self.subqueries(rel, std::slice::from_mut(filter))?;
+        let name = self.name("p");
+        let mut columns: Vec<DfExpr> = plan.schema().columns().into_iter().map(DfExpr::Column).collect();
+        columns.push(self.expr(filter, &scope)?.alias(&name));
+        *filter = self.made(&name, filter.ty, &mut scope);
+        let plan = LogicalPlanBuilder::from(plan).project(columns).and_then(LogicalPlanBuilder::build);
+        Ok(Rel { plan: plan.map_err(from_df)?, scope })
+    }
+
     /// Functions that return sets and are grouped by multiply the rows before these are grouped.
     fn grouped_set_calls(&mut self, mut rel: Rel, query: &mut Query) -> Result<Rel> {
         loop {
@@ -85,7 +101,7 @@ impl Lowerer {
             let values;
             (rel, values) = self.set_calls_of_one_depth(rel, &calls)?;
             query.group_by.iter_mut().try_for_each(|key| replace_calls(key, &calls, &values))?;
-            for_each_output(query, &mut |e| replace_calls(e, &calls, &values))?;
+            query.for_each_output(&mut |e| replace_calls(e, &calls, &values))?;
         }
     }
 
@@ -275,7 +291,7 @@ impl Lowerer {
         made: &Made,
         known: &FxHashMap<String, usize>,
     ) -> Result<()> {
-        for_each_output(query, &mut |e| {
+        query.for_each_output(&mut |e| {
             rewrite::replace(e, &mut |e| {
                 let print = fingerprint(e)?;
                 if let ExprKind::Aggregate(_) = &e.kind {
@@ -402,7 +418,7 @@ impl Made {
 /// The calls of GROUPING above the groups.
 fn grouping_calls(query: &mut Query) -> Vec<Expr> {
     let mut found = vec![];
-    let visited = for_each_output(query, &mut |e| {
+    let visited = query.for_each_output(&mut |e| {
         e.walk(&mut |e| {
             if let ExprKind::Grouping(_) = &e.kind {
                 found.push(e.clone());
@@ -429,41 +445,27 @@ fn native(
     ))
 }
 
-/// Arguments, sort keys, filter: the order in which `call` takes them. What a FILTER keeps out is not computed:
-/// it may be a division by zero.
+/// Arguments, sort keys, filter: the order in which `call` takes them.
 fn argument_exprs(call: &Aggregate) -> impl Iterator<Item = Expr> {
-    let guarded = |e: &Expr| match &call.filter {
+    let values = call.direct.iter().chain(&call.args).chain(call.order_by.iter().map(|k| &k.expr));
+    values.map(|e| under_filter(e, call.filter.as_ref())).chain(call.filter.clone())
+}
+
+/// An argument that is computed only for the rows that FILTER lets pass: for others it may divide by zero.
+pub(super) fn under_filter(e: &Expr, filter: Option<&Expr>) -> Expr {
+    match filter {
         Some(filter) if !matches!(e.kind, ExprKind::Column(_) | ExprKind::Const(_)) => {
             let arms = vec![(filter.clone(), e.clone())];
             Expr::new(ExprKind::Case { operand: None, arms, otherwise: None }, e.ty).with_at(e.at)
         }
         _ => e.clone(),
-    };
-    let values = call.direct.iter().chain(&call.args).chain(call.order_by.iter().map(|k| &k.expr));
-    values.map(guarded).chain(call.filter.clone())
-}
-
-/// Everything that is computed after grouping.
-pub(super) fn for_each_output(
-    query: &mut Query,
-    visit: &mut dyn FnMut(&mut Expr) -> Result<()>,
-) -> Result<()> {
-    let targets = query.targets.iter_mut().map(|t| &mut t.expr);
-    let order = query.order_by.iter_mut().map(|k| &mut k.expr);
-    let mut all: Vec<&mut Expr> = targets.chain(order).chain(&mut query.having).collect();
-    if let crate::ir::Distinct::On(keys) = &mut query.distinct {
-        all.extend(keys.iter_mut());
     }
-    for window in &mut query.windows {
-        all.extend(window.partition_by.iter_mut().chain(window.order_by.iter_mut().map(|k| &mut k.expr)));
-    }
-    all.into_iter().try_for_each(visit)
 }
 
 /// Columns read outside aggregates that are no grouping expression: the primary key determines them.
 fn loose_columns(query: &mut Query, keys: &[String]) -> Result<Vec<(ColumnRef, TypeRef)>> {
     let mut found: Vec<(ColumnRef, TypeRef)> = vec![];
-    for_each_output(query, &mut |e| {
+    query.for_each_output(&mut |e| {
         let mut copy = e.clone();
         rewrite::replace(&mut copy, &mut |e| {
             let covered = matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_))

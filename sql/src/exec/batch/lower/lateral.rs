@@ -40,13 +40,15 @@ impl Lowerer {
             FromItem::Range(range) => match &query.ranges[range.0 as usize].kind {
                 FromKind::Functions { .. } if inner || on.is_none_or(always) => {
                     let rel = self.functions_over(left, *range, !inner, query)?;
-                    match on.filter(|on| !always(on)) {
-                        Some(on) => self.filter(rel, std::slice::from_ref(on)),
-                        None => Ok(rel),
-                    }
+                    self.filter_joined(rel, on)
                 }
                 FromKind::Subquery { query: body, .. } if inner || on.is_none_or(always) => {
-                    self.lateral(left, *range, body, !inner, on.filter(|on| !always(on)))
+                    let (late, early) = match on.filter(|on| !always(on)) {
+                        Some(on) if has_subquery(on) => (Some(on), None),
+                        on => (None, on),
+                    };
+                    let rel = self.lateral(left, *range, body, !inner, early)?;
+                    self.filter_joined(rel, late)
                 }
                 _ if kind == JoinKind::Left => {
                     let body = filtered(*range, on, query)?;
@@ -55,6 +57,14 @@ impl Lowerer {
                 _ => Err(SqlError::internal("RIGHT or FULL JOIN with a lateral reference")),
             },
         }
+    }
+
+    /// Applies the condition of an inner join, with its subqueries.
+    fn filter_joined(&mut self, rel: Rel, on: Option<&Expr>) -> Result<Rel> {
+        let Some(on) = on.filter(|on| !always(on)) else { return Ok(rel) };
+        let mut on = [on.clone()];
+        let rel = self.subqueries(rel, &mut on)?;
+        self.filter(rel, &on)
     }
 
     /// The rows of functions beside each row that their arguments read.
@@ -262,9 +272,7 @@ fn filtered(range: FromIndex, on: Option<&Expr>, query: &Query) -> Result<Query>
     let entry = &query.ranges[range.0 as usize];
     let mut body =
         Query { ranges: vec![FromEntry { ..entry.clone() }], filter: on.cloned(), ..Query::default() };
-    if let FromKind::Subquery { query, .. } = &mut body.ranges[0].kind {
-        rewrite::shift_ctes(query, 1)?;
-    }
+    rewrite::shift_ctes(&mut body, 0)?;
     let own = FromIndex(0);
     // What the item and the condition read of the outer query is one level further out now.
     rewrite::query(&mut body, 0, &mut |e, depth| {

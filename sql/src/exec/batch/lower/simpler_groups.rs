@@ -6,7 +6,6 @@
 
 use super::expr::{columns_of, is_volatile};
 use super::from::has_subquery;
-use super::group::for_each_output;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
@@ -19,7 +18,7 @@ use crate::{Oid, Result, SqlError};
 pub(super) fn simplify(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     drop_dependent_keys(query, catalog)?;
     share_shifted_sums(query)?;
-    for_each_output(query, &mut |e| rewrite::replace(e, &mut split_mean))
+    query.for_each_output(&mut |e| rewrite::replace(e, &mut split_mean))
 }
 
 /// Whether equal values of a numeric expression have equal bytes, so that it needs no key to be grouped by.

@@ -101,7 +101,10 @@ impl Lowerer {
             SubqueryKind::Scalar => Kind::Scalar,
             SubqueryKind::Exists => Kind::Exists,
             SubqueryKind::Array => {
-                let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem);
+                let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem).or_else(|| {
+                    let element = self.env.catalog.user_array_element(ty.oid)?;
+                    (lowered.columns.first()?.ty.oid == element).then_some(element)
+                });
                 Kind::Array(element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?)
             }
             SubqueryKind::Quantified { all, left, op, functions, negated } => {

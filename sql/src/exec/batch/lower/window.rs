@@ -1,5 +1,6 @@
 //! Window functions: a sort by partition and order, then the operator that computes the calls.
 
+use super::group::under_filter;
 use super::{Lowerer, Rel, column};
 use crate::exec::batch::aggregate::kernel_of;
 use crate::exec::batch::env::QueryEnv;
@@ -9,12 +10,12 @@ use crate::exec::batch::unary::Work;
 use crate::exec::batch::window::{Bound, FrameSpec, RangeLimits, What, WindowFunction, WindowWork};
 use crate::expr::compile;
 use crate::ir::rewrite::{self, fingerprint};
-use crate::ir::{Expr, ExprKind, FrameBound, FrameMode, Query, WindowCall, WindowSpec};
+use crate::ir::{Expr, ExprKind, FrameBound, Query, WindowCall, WindowSpec};
 use crate::plan::CallOrder;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
-use crate::types::{self, Datum, Interval, NumericSign, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::types::TypeRef;
+use crate::{Result, SqlError};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder, SortExpr};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl Lowerer {
     /// Adds the values of all window calls; columns stand in their places.
     pub(super) fn windows(&mut self, mut rel: Rel, query: &mut Query) -> Result<Rel> {
         let mut found: Vec<Found> = vec![];
-        let mut collect = |e: &Expr| {
+        query.for_each_output(&mut |e| {
             e.walk(&mut |e| {
                 if let ExprKind::Window(call) = &e.kind
                     && let Ok(print) = fingerprint(e)
@@ -39,11 +40,13 @@ impl Lowerer {
                     found.push(Found { print, call: (**call).clone(), ty: e.ty });
                 }
             });
-        };
-        query.targets.iter().for_each(|t| collect(&t.expr));
-        query.order_by.iter().for_each(|k| collect(&k.expr));
+            Ok(())
+        })?;
         if found.is_empty() {
             return Ok(rel);
+        }
+        for found in &mut found {
+            rel = self.volatile_filter(rel, found.call.filter.as_mut())?;
         }
         let mut values: Vec<(String, Expr)> = vec![];
         for (index, window) in query.windows.iter().enumerate() {
@@ -52,16 +55,15 @@ impl Lowerer {
                 rel = self.window(rel, window, &calls, &mut values)?;
             }
         }
-        let targets = query.targets.iter_mut().map(|t| &mut t.expr);
-        for e in targets.chain(query.order_by.iter_mut().map(|k| &mut k.expr)) {
+        query.for_each_output(&mut |e| {
             rewrite::replace(e, &mut |e| {
                 if !matches!(e.kind, ExprKind::Window(_)) {
                     return Ok(None);
                 }
                 let print = fingerprint(e)?;
                 Ok(values.iter().find(|(p, _)| *p == print).map(|(_, value)| value.clone()))
-            })?;
-        }
+            })
+        })?;
         Ok(rel)
     }
 
@@ -139,54 +141,31 @@ impl Lowerer {
             let descending = spec.order_by.first().is_some_and(|key| key.descending);
             RangeLimits { ty: range.key.ty.oid, key, start, end, descending }
         });
-        let start = self.bound(&frame.start, frame.mode, "starting")?;
-        let end = self.bound(&frame.end, frame.mode, "ending")?;
-        Ok(FrameSpec { mode: frame.mode, start, end, exclude: frame.exclude, range })
-    }
-
-    fn bound(&self, bound: &FrameBound, mode: FrameMode, which: &str) -> Result<Bound> {
-        let offset = |e: &Expr| -> Result<u64> {
-            let value = compile(e, &|_| None)?.eval(&self.env.eval(&self.client), &[])?;
-            let invalid =
-                |message: String| Err(SqlError::new(SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE, message));
-            match value {
-                Datum::Null => Err(SqlError::new(
-                    SqlState::NULL_VALUE_NOT_ALLOWED,
-                    format!("frame {which} offset must not be null"),
-                )),
-                // The limits are values of their own; only the sign counts.
-                value if mode == FrameMode::Range => match is_negative(&value) {
-                    true => invalid("invalid preceding or following size in window function".into()),
-                    false => Ok(0),
-                },
-                Datum::Int8(v) => match u64::try_from(v) {
-                    Ok(v) => Ok(v),
-                    Err(_) => invalid(format!("frame {which} offset must not be negative")),
-                },
-                other => Err(SqlError::internal(format!("frame offset {other:?}"))),
+        let ((start, start_offset), (end, end_offset)) = (bound(&frame.start), bound(&frame.end));
+        let varies = |e: &Expr| matches!(e.kind, ExprKind::Param(_) | ExprKind::Subquery(_));
+        let (mut offsets, mut known) = ([None, None], [None, None]);
+        for (side, offset) in [start_offset, end_offset].into_iter().enumerate() {
+            match offset {
+                Some(e) if rewrite::any(e, &varies) => offsets[side] = Some(place(e)),
+                Some(e) => {
+                    known[side] = Some(compile(e, &|_| None)?.eval(&self.env.eval(&self.client), &[])?)
+                }
+                None => {}
             }
-        };
-        Ok(match bound {
-            FrameBound::UnboundedPreceding => Bound::UnboundedPreceding,
-            FrameBound::Preceding(e) => Bound::Preceding(offset(e)?),
-            FrameBound::CurrentRow => Bound::CurrentRow,
-            FrameBound::Following(e) => Bound::Following(offset(e)?),
-            FrameBound::UnboundedFollowing => Bound::UnboundedFollowing,
-        })
+        }
+        FrameSpec { mode: frame.mode, start, end, exclude: frame.exclude, range, offsets }
+            .with_offsets(known.each_ref().map(Option::as_ref))
     }
 }
 
-fn is_negative(offset: &Datum) -> bool {
-    match offset {
-        Datum::Float8(v) => *v < 0.0 || v.is_nan(),
-        Datum::Numeric(v) => {
-            matches!(v.sign, NumericSign::Negative | NumericSign::NegInfinity | NumericSign::NaN)
-        }
-        Datum::Interval(v) => {
-            let zero = Datum::Interval(Interval { months: 0, days: 0, micros: 0 });
-            types::compare(Oid::INTERVAL, &Datum::Interval(*v), &zero).is_lt()
-        }
-        _ => false,
+/// A bound, and the expression of the offset that it still lacks.
+fn bound(bound: &FrameBound) -> (Bound, Option<&Expr>) {
+    match bound {
+        FrameBound::UnboundedPreceding => (Bound::UnboundedPreceding, None),
+        FrameBound::Preceding(e) => (Bound::Preceding(0), Some(&**e)),
+        FrameBound::CurrentRow => (Bound::CurrentRow, None),
+        FrameBound::Following(e) => (Bound::Following(0), Some(&**e)),
+        FrameBound::UnboundedFollowing => (Bound::UnboundedFollowing, None),
     }
 }
 
@@ -203,7 +182,7 @@ fn window_function(found: &Found, exprs: &mut Vec<Expr>, env: &Arc<QueryEnv>) ->
         exprs.push(e.clone());
         exprs.len() - 1
     };
-    let args = call.args.iter().map(&mut place).collect();
+    let args = call.args.iter().map(|arg| place(&under_filter(arg, call.filter.as_ref()))).collect();
     let filter = call.filter.as_ref().map(&mut place);
     let types = call.args.iter().map(|arg| arg.ty.oid).collect();
     Ok(WindowFunction { what, args, filter, types, returns: found.ty.oid })

@@ -1,0 +1,165 @@
+//! Splits a grouping query in two, so that its subqueries read aggregates and keys as plain outer columns.
+//!
+//! `SELECT (SELECT … max(t.a)) FROM t GROUP BY b HAVING h` becomes
+//! `SELECT (SELECT … g.m) FROM (SELECT max(t.a) AS m, … FROM t GROUP BY b) g WHERE h`.
+
+use super::is_constant;
+use crate::Result;
+use crate::bind::aggregate::aggregate_level;
+use crate::bind::collation::output_type;
+use crate::bind::select::output_columns;
+use crate::bind::walk::{same, walk_deep};
+use crate::ir::{
+    ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, Target, rewrite,
+};
+use std::cmp::Reverse;
+use std::mem::take;
+
+/// The range of the grouped values while the query still has its own ranges.
+const GROUPED: FromIndex = FromIndex(u32::MAX);
+
+/// The select list of the inner query.
+#[derive(Default)]
+struct GroupedValues(Vec<Target>);
+
+impl GroupedValues {
+    /// Replaces `e`, which stands `depth` queries inside, with the column that holds `value`.
+    fn replace(&mut self, e: &mut Expr, depth: u16, value: Expr) {
+        let known = self.0.iter().position(|target| same(&target.expr, &value));
+        let column = known.unwrap_or(self.0.len()) as i16 + 1;
+        e.ty = output_type(&value);
+        e.kind = ExprKind::Column(ColumnRef { levels_up: depth, range: GROUPED, column });
+        if known.is_none() {
+            self.0.push(Target::of(value));
+        }
+    }
+
+    /// Takes the query's aggregates and grouping keys out of an output.
+    fn extract(&mut self, output: &mut Expr, keys: &[Expr]) -> Result<()> {
+        if let Some(key) = keys.iter().find(|key| same(key, output)) {
+            self.replace(output, 0, key.clone());
+            return Ok(());
+        }
+        rewrite::expr(output, 0, &mut |e, depth| {
+            if aggregate_level(e) == Some(depth) {
+                let value = lifted(e, depth)?;
+                self.replace(e, depth, value);
+            }
+            Ok(())
+        })?;
+        // A key goes before the keys that are parts of it.
+        let mut keys: Vec<&Expr> =
+            keys.iter().filter(|key| !matches!(key.kind, ExprKind::Const(_))).collect();
+        keys.sort_by_cached_key(|key| {
+            let mut nodes = 0_usize;
+            walk_deep(key, &mut |_, _| nodes += 1);
+            Reverse(nodes)
+        });
+        keys.into_iter().try_for_each(|key| {
+            rewrite::expr(output, 0, &mut |e, depth| {
+                if is_key(e, depth, key) {
+                    self.replace(e, depth, key.clone());
+                }
+                Ok(())
+            })
+        })
+    }
+}
+
+/// Whether `e`, which stands `depth` queries inside, is a grouping key.
+pub(super) fn is_key(e: &Expr, depth: u16, key: &Expr) -> bool {
+    if depth == 0 {
+        return same(e, key);
+    }
+    if e.ty != key.ty || is_constant(key) {
+        return false;
+    }
+    let mut key = key.clone();
+    rewrite::sink(&mut key, depth).is_ok() && same(e, &key)
+}
+
+/// An expression as it reads `by` queries further out.
+fn lifted(e: &Expr, by: u16) -> Result<Expr> {
+    let mut moved = e.clone();
+    rewrite::expr(&mut moved, 0, &mut |e, depth| {
+        match &mut e.kind {
+            ExprKind::Column(column) if column.levels_up >= depth => column.levels_up -= by,
+            ExprKind::Subquery(subquery) if depth == 0 => {
+                rewrite::move_ctes(&mut subquery.query, 1, -(by as i16))?
+            }
+            _ => {}
+        }
+        Ok(())
+    })?;
+    Ok(moved)
+}
+
+fn input_column(e: &Expr, depth: u16) -> Option<ColumnRef> {
+    match e.kind {
+        ExprKind::Column(c) if c.levels_up == depth && c.range != GROUPED => {
+            Some(ColumnRef { levels_up: 0, ..c })
+        }
+        _ => None,
+    }
+}
+
+/// The columns that an output reads outside of aggregates and keys, in its subqueries too.
+pub(super) fn ungrouped_columns(output: &Expr, keys: &[Expr]) -> Result<Vec<(ColumnRef, Offset)>> {
+    let (mut rest, mut columns) = (output.clone(), vec![]);
+    GroupedValues::default().extract(&mut rest, keys)?;
+    walk_deep(&rest, &mut |e, depth| columns.extend(input_column(e, depth).map(|c| (c, e.at))));
+    Ok(columns)
+}
+
+pub(super) fn split(query: &mut Query) -> Result<()> {
+    let (mut values, keys, range) = (GroupedValues::default(), take(&mut query.group_by), FromIndex(0));
+    query.for_each_output(&mut |output| {
+        values.extract(output, &keys)?;
+        rewrite::expr(output, 0, &mut |e, depth| {
+            // The columns that are left depend on a primary key.
+            if let Some(column) = input_column(e, depth) {
+                let value = Expr::new(ExprKind::Column(column), e.ty);
+                values.replace(e, depth, value);
+            }
+            if let ExprKind::Column(column) = &mut e.kind
+                && column.range == GROUPED
+            {
+                column.range = range;
+            }
+            Ok(())
+        })
+    })?;
+    let inner = take_grouping(query, keys, values.0)?;
+    let columns = output_columns(&inner);
+    let kind = FromKind::Subquery { query: Box::new(inner), lateral: false };
+    query.ranges = vec![FromEntry { kind, alias: "*GROUP*".into(), columns }];
+    query.from = vec![FromItem::Range(range)];
+    query.filter = query.having.take();
+    Ok(())
+}
+
+/// Moves FROM, WHERE and GROUP BY into a query one level further in.
+fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -> Result<Query> {
+    let mut inner = Query {
+        ranges: take(&mut query.ranges),
+        from: take(&mut query.from),
+        only: take(&mut query.only),
+        samples: take(&mut query.samples),
+        filter: query.filter.take(),
+        grouping_sets: query.grouping_sets.take(),
+        aggregated: take(&mut query.aggregated),
+        group_by,
+        targets,
+        ..Query::default()
+    };
+    rewrite::shift_ctes(&mut inner, 0)?;
+    rewrite::query(&mut inner, 0, &mut |e, depth| {
+        if let ExprKind::Column(column) = &mut e.kind
+            && column.levels_up > depth
+        {
+            column.levels_up += 1;
+        }
+        Ok(())
+    })?;
+    Ok(inner)
+}
