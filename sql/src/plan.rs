@@ -66,8 +66,8 @@ pub(crate) use modify::{
 };
 pub use modify::{
     ColumnSource, ConflictPlan, ConflictUpdate, FamilyPlan, First, ForeignKeyPlan, InsertRows, Member,
-    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, TargetQuery, TargetRows,
-    TriggerPlan,
+    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, RowStage, RowSteps,
+    StepWork, TargetQuery, TargetRows, TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub(crate) use nested::NestedSource;

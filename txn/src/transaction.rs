@@ -305,10 +305,19 @@ impl Transaction {
         Ok(self.get_latest(key).await?.is_none())
     }
 
-    /// Whether the running statement wrote the key already.
-    pub fn wrote_in_statement(&self, key: &[u8]) -> bool {
+    /// Whether the running statement, or one inside of it, wrote the key already. The write may have been spilled.
+    pub async fn wrote_in_statement(&self, key: &[u8]) -> Result<bool> {
         let limit = self.statement.as_ref().map_or(Position(0), |statement| statement.limit);
-        self.buffer.read().newest(key).is_some_and(|write| write.at >= limit)
+        let buffered = self.buffer.read().newest(key).map(|write| write.at);
+        if let Some(at) = buffered {
+            return Ok(at >= limit);
+        }
+        let end = Position(u64::MAX);
+        let large = self.large.get().filter(|large| large.covers(key) && large.spilled_between(limit, end));
+        let Some(large) = large else { return Ok(false) };
+        let (db, large, key) = (self.db.clone(), large.clone(), key.to_vec());
+        let spilled = off_thread(move || large.read(&db, &key, end)).await?;
+        Ok(spilled.is_some_and(|write| write.at >= limit))
     }
 
     pub fn savepoint(&mut self) -> SavepointId {

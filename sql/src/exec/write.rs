@@ -6,8 +6,9 @@
 //! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
 //! - `route`: the partition that takes a row.
-//! - `trigger`: fires triggers. `deferred`: checks what has waited.
+//! - `trigger`: fires triggers. `after`: what waits for the statement's end; `deferred`: for the transaction's.
 
+mod after;
 mod bulk;
 mod children;
 pub(crate) mod constraint;

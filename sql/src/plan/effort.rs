@@ -53,5 +53,5 @@ fn is_long(expr: &Expr) -> bool {
     let source = Registry::get().proc(*function).map_or("", |row| row.src);
     // Extensions have ciphers and distances of texts. Comparisons of citext stay cheap: they find rows by key.
     let is_brought = extension::bringing(*function).is_some_and(|known| known.name != "citext");
-    is_brought || LONG.iter().any(|long| source.starts_with(long))
+    is_brought || function.runs_statements() || LONG.iter().any(|long| source.starts_with(long))
 }

@@ -4,21 +4,25 @@
 //! of columns that no statement gives. `family`: partitions and heirs of the target.
 //! `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
 //! `row_check`: what policies and views ask of rows.
+//! `effects`: which expressions wait for their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT.
 
 mod by_query;
 mod default;
+mod effects;
 mod family;
 mod first;
 mod foreign_key;
 mod listed;
 mod merge;
 mod row_check;
+mod stages;
+mod steps;
 mod trigger;
 
 use super::SelectPlan;
 use super::access::TableRead;
 use super::prepare::PlanContext;
-use super::select::{is_scalar, plan_select, sequence_calls, wanted_columns};
+use super::select::{is_scalar, plan_select, wanted_columns};
 use super::table_read::{choose, slot_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
@@ -29,13 +33,15 @@ use crate::ir::{
 };
 use crate::plan::BatchPlan;
 use crate::table::{Belonging, TableCodec};
-use crate::types::{Datum, TypeRef};
+use crate::types::TypeRef;
+use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, SqlState};
 use by_query::Elsewhere;
 pub(crate) use by_query::{Around, given};
 pub use by_query::{RowExprs, TargetQuery};
 use default::{constant_null, source_of};
 pub(crate) use default::{default_of, source_of_column};
+pub(super) use effects::Effect;
 pub use family::{FamilyPlan, Member};
 pub use first::First;
 use first::take_first;
@@ -43,7 +49,10 @@ pub use foreign_key::ForeignKeyPlan;
 use foreign_key::{referenced_by, references};
 pub use merge::{MergeStep, MergeStepAction};
 pub use row_check::RowCheckPlan;
+pub use stages::RowStage;
+pub(super) use stages::over_cte;
 use std::sync::Arc;
+pub use steps::{RowSteps, StepWork};
 pub(crate) use trigger::{condition as trigger_condition, plans as trigger_plans};
 
 /// The target table of a modification and every check of its rows.
@@ -53,6 +62,10 @@ pub struct ModifyPlan {
     /// What runs before anything is changed.
     pub first: Option<First>,
     pub action: ModifyAction,
+    /// The part of WHERE that has side effects, over a found row.
+    pub filter: Option<RowExprs>,
+    /// Whether an expression calls a volatile function that runs statements.
+    pub calls_functions: bool,
     /// Positions of NOT NULL columns.
     pub not_null: Vec<usize>,
     /// Name and expression of every CHECK, over the table's row.
@@ -61,6 +74,8 @@ pub struct ModifyPlan {
     pub row_checks: Vec<RowCheckPlan>,
     /// Generated columns: position and expression over the table's row.
     pub generated: Vec<(usize, Compiled)>,
+    /// For each of them, the positions of the columns that it reads.
+    pub generated_from: Vec<Vec<usize>>,
     /// Foreign keys of this table: looked up when a row comes or its key columns change.
     pub references: Vec<Arc<ForeignKeyPlan>>,
     /// Foreign keys of other tables whose referenced rows may go or get another key, oldest first: looked
@@ -113,41 +128,51 @@ impl ModifyPlan {
 
     /// Whether an UPDATE gives a value to one of the columns.
     pub fn sets_any(&self, columns: &[i16]) -> bool {
-        let holds = |column: &usize| columns.contains(&(*column as i16 + 1));
-        match &self.action {
-            ModifyAction::Update { set, .. } => set.iter().any(|(column, _)| holds(column)),
-            ModifyAction::Insert { on_conflict: Some(on_conflict), .. } => match &on_conflict.action {
-                ConflictUpdate::Update { columns: set, .. } => set.iter().any(holds),
-                ConflictUpdate::Nothing => false,
-            },
-            _ => true,
-        }
+        columns.iter().any(|number| self.action.sets(*number as usize - 1))
+    }
+
+    /// Whether triggers or functions may run statements between two of its rows.
+    pub fn runs_statements(&self) -> bool {
+        self.calls_functions
+            || self.triggers.iter().any(|plan| plan.trigger.timing != TriggerTiming::After)
+            || self.family.as_ref().is_some_and(|family| family.roster.takes_rows_singly)
     }
 }
 
 impl ModifyAction {
+    /// Whether a SET of the statement names the column at this position.
+    pub fn sets(&self, column: usize) -> bool {
+        match self {
+            ModifyAction::Update { columns, .. }
+            | ModifyAction::Insert {
+                on_conflict: Some(ConflictPlan { action: ConflictUpdate::Update { columns, .. }, .. }),
+                ..
+            } => columns.contains(&column),
+            ModifyAction::Merge { steps, .. } => steps.iter().any(|step| match &step.action {
+                MergeStepAction::Update { columns, .. } => columns.contains(&column),
+                _ => false,
+            }),
+            ModifyAction::Insert { .. } | ModifyAction::Delete { .. } | ModifyAction::Referential => false,
+        }
+    }
+
     /// Whether the statement itself gives a column its value.
     pub fn gives(&self, column: i16) -> bool {
-        let is_it = |at: &usize| *at as i16 + 1 == column;
+        let column = column as usize - 1;
         let is_input = |columns: &[(usize, ColumnSource)]| {
-            columns.iter().any(|(at, source)| is_it(at) && matches!(source, ColumnSource::Input(_)))
+            columns.iter().any(|(at, source)| *at == column && matches!(source, ColumnSource::Input(_)))
         };
-        match self {
-            ModifyAction::Insert { columns, on_conflict, .. } => {
-                let updates = match on_conflict.as_ref().map(|plan| &plan.action) {
-                    Some(ConflictUpdate::Update { columns, .. }) => &columns[..],
-                    Some(ConflictUpdate::Nothing) | None => &[],
-                };
-                is_input(columns) || updates.iter().any(is_it)
+        self.sets(column)
+            || match self {
+                ModifyAction::Insert { columns, .. } => is_input(columns),
+                ModifyAction::Merge { steps, .. } => steps.iter().any(|step| match &step.action {
+                    MergeStepAction::Insert { columns, .. } => is_input(columns),
+                    _ => false,
+                }),
+                ModifyAction::Update { .. } | ModifyAction::Delete { .. } | ModifyAction::Referential => {
+                    false
+                }
             }
-            ModifyAction::Update { set, .. } => set.iter().any(|(at, _)| is_it(at)),
-            ModifyAction::Merge { steps, .. } => steps.iter().any(|step| match &step.action {
-                MergeStepAction::Update { columns, .. } => columns.iter().any(is_it),
-                MergeStepAction::Insert { columns, .. } => is_input(columns),
-                MergeStepAction::Nothing | MergeStepAction::Delete => false,
-            }),
-            ModifyAction::Delete { .. } | ModifyAction::Referential => false,
-        }
     }
 }
 
@@ -155,15 +180,15 @@ impl ModifyAction {
 pub enum ModifyAction {
     Insert {
         rows: InsertRows,
+        stages: Vec<RowStage>,
         columns: Vec<(usize, ColumnSource)>,
         on_conflict: Option<ConflictPlan>,
     },
-    /// `set` sees the old row, then what came with it. `sequences`: arguments of the calls of `nextval`
-    /// in `set`.
+    /// `values` for `columns`, in order. They see the old row, then what came with it.
     Update {
         rows: TargetRows,
-        set: Vec<(usize, Compiled)>,
-        sequences: Box<[Compiled]>,
+        columns: Vec<usize>,
+        values: RowExprs,
     },
     Delete {
         rows: TargetRows,
@@ -199,13 +224,10 @@ impl ModifyAction {
     /// Whether rows that refer to these columns may lose what they refer to. Triggers and generated columns
     /// are not looked at.
     fn may_unbind(&self, columns: &[usize]) -> bool {
-        let holds = |column: &usize| columns.contains(column);
         match self {
-            ModifyAction::Update { set, .. } => set.iter().any(|(column, _)| holds(column)),
-            ModifyAction::Insert { on_conflict, .. } => match on_conflict.as_ref().map(|plan| &plan.action) {
-                Some(ConflictUpdate::Update { columns: set, .. }) => set.iter().any(holds),
-                Some(ConflictUpdate::Nothing) | None => false,
-            },
+            ModifyAction::Update { .. } | ModifyAction::Insert { .. } => {
+                columns.iter().any(|column| self.sets(*column))
+            }
             ModifyAction::Delete { .. } | ModifyAction::Merge { .. } | ModifyAction::Referential => true,
         }
     }
@@ -235,6 +257,8 @@ pub enum ColumnSource {
         expr: Compiled,
         sequences: Box<[Compiled]>,
     },
+    /// An expression of VALUES or MERGE that has to wait.
+    Steps(Box<RowSteps>),
     /// The next value of a sequence (serial and identity columns), cast to the column's type.
     Sequence {
         sequence: Oid,
@@ -275,11 +299,28 @@ pub(crate) fn plan_modify(
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
         }
     }
-    let codec = TableCodec::of(catalog, modify.table.oid())?;
+    let effect = Effect::of_modify(modify, catalog);
+    if effect < Effect::Session {
+        return plan_filtered(cx, modify, None, around);
+    }
+    let mut rest = modify.clone();
+    let filter = effects::take_filter(&mut rest.query, catalog);
+    let (plan, columns) = plan_filtered(cx, &rest, filter, around)?;
+    Ok((ModifyPlan { calls_functions: effect == Effect::Statements, ..plan }, columns))
+}
+
+/// Plans a modification whose rows also have to pass `filter`, each in its turn.
+fn plan_filtered(
+    cx: &PlanContext,
+    modify: &Modify,
+    filter: Option<Expr>,
+    around: Around<'_>,
+) -> Result<(ModifyPlan, Option<Vec<OutputColumn>>)> {
+    let codec = TableCodec::of(&cx.catalog, modify.table.oid())?;
     let compiler = RowCompiler { cx, table: &codec.table, width: codec.width(), modify, around };
     let mut elsewhere = Elsewhere::new(codec.width());
     let written = modify.returning.iter().map(|t| t.expr.clone()).collect();
-    let mut returning = by_query::expanded(modify, written)?;
+    let mut returning = by_query::expanded_after(modify, written)?;
     returning.iter_mut().try_for_each(|e| elsewhere.take(e))?;
     let from_elsewhere = elsewhere.columns.clone();
     let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
@@ -288,21 +329,22 @@ pub(crate) fn plan_modify(
     if is_insert && shows.xmax.iter().chain(&shows.table).count() < from_elsewhere.len() {
         return Err(SqlError::not_built("this system column"));
     }
+    let filter = filter.map(|filter| compiler.over_found(vec![filter], &mut elsewhere)).transpose()?;
     let action = match &modify.kind {
         ModifyKind::Insert { columns, source, on_conflict, overriding } => {
             compiler.insert(columns, source, on_conflict.as_ref(), *overriding)?
         }
-        ModifyKind::Update { set } => compiler.update(&codec, set, elsewhere)?,
+        ModifyKind::Update { set } => compiler.update(&codec, set, filter.as_ref(), elsewhere)?,
         ModifyKind::Merge(clauses) => compiler.merge(clauses, elsewhere)?,
-        ModifyKind::Delete => ModifyAction::Delete { rows: compiler.rows(&codec, &[], elsewhere)? },
+        ModifyKind::Delete => ModifyAction::Delete { rows: compiler.rows(&codec, elsewhere)? },
     };
     let returning = match returning.is_empty() {
         true => None,
-        false => Some(compiler.row_exprs(returning, &from_elsewhere)?),
+        false => Some(compiler.returning(returning, &from_elsewhere)?),
     };
     let columns = returning.is_some().then(|| super::prepare::output_columns(&modify.returning));
     let plan = compiler.plan(codec.clone(), action, returning)?;
-    Ok((ModifyPlan { shows, family: FamilyPlan::of(cx, modify)?, ..plan }, columns))
+    Ok((ModifyPlan { shows, filter, family: FamilyPlan::of(cx, modify)?, ..plan }, columns))
 }
 
 /// What rows of a table have to pass when the action of a foreign key changes them.
@@ -361,7 +403,12 @@ impl RowCompiler<'_> {
         let catalog = &self.cx.catalog;
         let is_replica = self.cx.info.plan_settings().is_replica;
         let triggers = trigger::plans(catalog, self.table, is_replica)?;
-        let generated = self.generated()?;
+        let (mut generated, mut generated_from) = (vec![], vec![]);
+        for (column, expr) in self.generated()? {
+            generated.push((column, self.row_expr(&expr)?));
+            generated_from
+                .push(by_query::columns_of(&expr).iter().map(|(it, _)| it.column as usize - 1).collect());
+        }
         // The rows of a replica were checked where they come from.
         let (references, mut referenced_by) = match is_replica {
             true => (vec![], vec![]),
@@ -376,6 +423,9 @@ impl RowCompiler<'_> {
             checks: self.checks()?,
             row_checks: self.row_checks()?,
             generated,
+            generated_from,
+            filter: None,
+            calls_functions: false,
             references,
             referenced_by,
             triggers,
@@ -393,35 +443,35 @@ impl RowCompiler<'_> {
         compile(expr, &|c| slot_of(c, FromIndex(0), self.width))
     }
 
-    /// Expressions over the target's row and columns of elsewhere, subqueries allowed.
-    fn row_exprs(&self, exprs: Vec<Expr>, elsewhere: &[Expr]) -> Result<RowExprs> {
-        by_query::row_exprs(exprs, self.modify, self.width, elsewhere, self.around)
+    fn source_in_steps(&self, expr: Expr) -> Result<ColumnSource> {
+        RowSteps::new(vec![expr], &self.cx.catalog, &|query| self.plan_inside(query)).map(ColumnSource::Steps)
     }
 
     fn stored_expr(&self, text: &str, want: TypeRef) -> Result<Compiled> {
+        self.row_expr(&self.stored_tree(text, want)?)
+    }
+
+    fn stored_tree(&self, text: &str, want: TypeRef) -> Result<Expr> {
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
         let mut expr = bind::bind_expr_text(&mut bind_cx, text, Some(self.table), Some(want))?;
         crate::ir::expand::expand_own_row(&mut expr, self.table, &self.cx.catalog)?;
-        self.row_expr(&expr)
+        Ok(expr)
     }
 
-    /// The rows to change: by the table's own access path, or by a query when the statement or one of
-    /// `exprs` looks further than the row.
-    fn rows(&self, codec: &Arc<TableCodec>, exprs: &[&Expr], elsewhere: Elsewhere) -> Result<TargetRows> {
+    /// The rows to change: by the table's own access path, or by a query when the statement looks further than the row.
+    fn rows(&self, codec: &Arc<TableCodec>, elsewhere: Elsewhere) -> Result<TargetRows> {
         let query = &self.modify.query;
-        let asked = || query.filter.iter().chain(exprs.iter().copied());
         let plain = by_query::is_plain(self.modify)
             && elsewhere.columns.is_empty()
-            && asked().all(is_scalar)
-            && wanted_columns(asked(), FromIndex(0), self.width).is_some();
+            && query.filter.iter().all(is_scalar)
+            && wanted_columns(query.filter.iter(), FromIndex(0), self.width).is_some();
         let all: Vec<usize> = self.table.live_columns().map(position).collect();
         if !plain {
             if self.modify.current_of.is_some() {
                 return Err(SqlError::not_built("WHERE CURRENT OF with other tables or subqueries"));
             }
-            let found = by_query::target_query(self.modify, elsewhere, self.around);
-            return Ok(TargetRows::Query(Box::new(found)));
+            return self.target_query(elsewhere).map(TargetRows::Query);
         }
         let mut read = choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all)?;
         if let Some(cursor) = &self.modify.current_of {
@@ -438,43 +488,41 @@ impl RowCompiler<'_> {
         &self,
         codec: &Arc<TableCodec>,
         set: &[(i16, Expr)],
+        filter: Option<&RowExprs>,
         mut elsewhere: Elsewhere,
     ) -> Result<ModifyAction> {
-        let given: Vec<&Expr> =
-            set.iter().map(|(_, e)| e).filter(|e| !matches!(e.kind, ExprKind::Default)).collect();
-        if let rows @ (TargetRows::Table(_) | TargetRows::Members(_)) =
-            self.rows(codec, &given, elsewhere.clone())?
-        {
-            let sequences = sequence_calls(given.into_iter())?;
-            return Ok(ModifyAction::Update { rows, set: self.assignments(set)?, sequences });
+        let (columns, mut values) = self.assignments(set)?;
+        // A query would compute them for rows that fail the filter too.
+        if filter.is_none() {
+            let catalog = &self.cx.catalog;
+            let has_side_effects = Effect::of_modify(self.modify, catalog) >= Effect::Session;
+            for value in values.iter_mut().filter(|value| !is_scalar(value)) {
+                match has_side_effects {
+                    true => effects::compute_ahead(value, &mut elsewhere, catalog)?,
+                    false => *value = elsewhere.add(value.clone())?,
+                }
+            }
         }
-        // The query computes the values; SET only picks them up.
-        let mut picked = Vec::with_capacity(set.len());
-        for (number, expr) in set {
-            let picks = match expr.kind {
-                ExprKind::Default => expr.clone(),
-                _ => elsewhere.add(expr.clone())?,
-            };
-            picked.push((*number, picks));
-        }
-        let rows = self.rows(codec, &given, elsewhere)?;
-        Ok(ModifyAction::Update { rows, set: self.assignments(&picked)?, sequences: Box::default() })
+        let values = self.over_found(values, &mut elsewhere)?;
+        Ok(ModifyAction::Update { rows: self.rows(codec, elsewhere)?, columns, values })
     }
 
-    fn assignments(&self, set: &[(i16, Expr)]) -> Result<Vec<(usize, Compiled)>> {
-        set.iter()
-            .map(|(number, expr)| {
-                let column = self.column(*number)?;
-                let value = match &expr.kind {
-                    ExprKind::Default => self.default_expr(column)?,
-                    _ if column.generated.is_some() || column.identity == Some(Identity::Always) => {
-                        return Err(only_default("UPDATE", column));
-                    }
-                    _ => compile(expr, &|c| usize::try_from(c.column - 1).ok())?,
-                };
-                Ok((position(column), value))
-            })
-            .collect()
+    /// The positions and values of a SET, in the order of the table's columns, in which PostgreSQL evaluates them.
+    fn assignments(&self, set: &[(i16, Expr)]) -> Result<(Vec<usize>, Vec<Expr>)> {
+        let mut all = Vec::with_capacity(set.len());
+        for (number, expr) in set {
+            let column = self.column(*number)?;
+            let value = match &expr.kind {
+                ExprKind::Default => self.default_tree(column)?,
+                _ if column.generated.is_some() || column.identity == Some(Identity::Always) => {
+                    return Err(only_default("UPDATE", column));
+                }
+                _ => expr.clone(),
+            };
+            all.push((position(column), value));
+        }
+        all.sort_by_key(|(column, _)| *column);
+        Ok(all.into_iter().unzip())
     }
 
     fn column(&self, number: i16) -> Result<&Column> {
@@ -488,6 +536,7 @@ impl RowCompiler<'_> {
         on_conflict: Option<&OnConflict>,
         overriding: Option<Overriding>,
     ) -> Result<ModifyAction> {
+        let mut stages = vec![];
         let rows = match source {
             InsertSource::DefaultValues => InsertRows::Values { rows: vec![vec![]], computed: None },
             InsertSource::Values(rows) => {
@@ -500,7 +549,15 @@ impl RowCompiler<'_> {
             }
             InsertSource::Query(query) => {
                 self.refuse_given(given, overriding)?;
-                let query = self.around.source(&self.modify.query.ctes, query);
+                let (catalog, own) = (&self.cx.catalog, &self.modify.query.ctes);
+                let split = match Effect::of_query(query, catalog) >= Effect::Session {
+                    true => stages::split(query, catalog, &|query| {
+                        BatchPlan::new(self.around.source(own, &query))
+                    })?,
+                    false => None,
+                };
+                let query = self.around.source(own, split.as_ref().map_or(query, |(rest, _)| rest));
+                stages.extend(split.into_iter().flat_map(|(_, stages)| stages));
                 match plan_select(&query, &self.cx.catalog)? {
                     Some(plan) => InsertRows::Select(Box::new(plan)),
                     None => InsertRows::Batch(Box::new(BatchPlan::new(query))),
@@ -521,7 +578,7 @@ impl RowCompiler<'_> {
             })
             .collect::<Result<_>>()?;
         let on_conflict = on_conflict.map(|c| self.conflict(c)).transpose()?;
-        Ok(ModifyAction::Insert { rows, columns, on_conflict })
+        Ok(ModifyAction::Insert { rows, stages, columns, on_conflict })
     }
 
     fn value_row(
@@ -546,6 +603,9 @@ impl RowCompiler<'_> {
                 }
                 refuse_value(column, overriding)?;
                 if !is_scalar(expr) {
+                    if !effects::has_subquery(expr) || Effect::of(expr, &self.cx.catalog) >= Effect::Session {
+                        return self.source_in_steps(expr.clone());
+                    }
                     computed.push(expr.clone());
                     return Ok(ColumnSource::Input(computed.len() - 1));
                 }
@@ -562,20 +622,10 @@ impl RowCompiler<'_> {
         let ConflictAction::Update { set, filter } = &on_conflict.action else {
             return Ok(ConflictPlan { arbiter: on_conflict.arbiter, action: ConflictUpdate::Nothing });
         };
-        let mut columns = Vec::with_capacity(set.len());
-        let mut values = Vec::with_capacity(set.len());
-        for (number, expr) in set {
-            let column = self.column(*number)?;
-            columns.push(position(column));
-            values.push(match &expr.kind {
-                ExprKind::Default => self.default_tree(column)?,
-                _ => self.proposed_behind(expr)?,
-            });
-        }
-        let proposed = self.proposed_columns();
-        let filter =
-            filter.as_ref().map(|f| self.row_exprs(vec![self.proposed_behind(f)?], &proposed)).transpose()?;
-        let values = self.row_exprs(values, &proposed)?;
+        let (columns, values) = self.assignments(set)?;
+        let values =
+            self.row_exprs(values.iter().map(|e| self.proposed_behind(e)).collect::<Result<_>>()?)?;
+        let filter = filter.as_ref().map(|f| self.row_exprs(vec![self.proposed_behind(f)?])).transpose()?;
         let action = ConflictUpdate::Update { columns, values, filter };
         Ok(ConflictPlan { arbiter: on_conflict.arbiter, action })
     }
@@ -599,21 +649,16 @@ impl RowCompiler<'_> {
         Ok(expr)
     }
 
-    /// One column for each of the table's, dropped ones included.
-    fn proposed_columns(&self) -> Vec<Expr> {
-        self.table.columns.iter().map(|c| Expr::constant(Datum::Null, c.ty)).collect()
-    }
-
     fn checks(&self) -> Result<Vec<(String, Compiled)>> {
         let checks = self.table.checks.iter();
         checks.map(|c| Ok((c.name.clone(), self.stored_expr(&c.expr, TypeRef::of(Oid::BOOL))?))).collect()
     }
 
-    fn generated(&self) -> Result<Vec<(usize, Compiled)>> {
+    fn generated(&self) -> Result<Vec<(usize, Expr)>> {
         let columns = self.table.live_columns();
         columns
             .filter_map(|c| c.generated.as_ref().map(|text| (c, text)))
-            .map(|(c, text)| Ok((position(c), self.stored_expr(text, c.ty)?)))
+            .map(|(c, text)| Ok((position(c), self.stored_tree(text, c.ty)?)))
             .collect()
     }
 }

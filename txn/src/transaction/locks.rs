@@ -78,6 +78,26 @@ impl Transaction {
         }
     }
 
+    /// Waits for transactions that are inserting or deleting a key, and returns its newest row, own writes included.
+    /// A key without a row stays locked, for an insert. A key with a row does not.
+    pub async fn lock_if_absent(&mut self, key: &Key, timeout: Option<Duration>) -> Result<Option<Bytes>> {
+        self.spill_if_needed().await?;
+        let (held, wait) = (self.locks.len(), WaitPolicy::Wait { timeout });
+        let mut row = self.get_latest(key).await?;
+        loop {
+            let mode = if row.is_some() { LockMode::KeyShare } else { LockMode::Update };
+            self.hold(key, mode, wait).await?;
+            row = self.get_latest(key).await?;
+            if row.is_none() && mode == LockMode::Update {
+                return Ok(None);
+            }
+            self.release_locks(held);
+            if row.is_some() {
+                return Ok(row);
+            }
+        }
+    }
+
     async fn lock_one(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<Locked> {
         match self.hold(key, mode, wait).await? {
             false => Ok(Locked::SKIPPED),

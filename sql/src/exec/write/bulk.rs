@@ -171,18 +171,33 @@ impl BulkRows {
         catalog: &CatalogSnapshot,
         cx: &mut ExecContext<'_>,
     ) -> Result<Option<Taken>> {
+        let taken = self.write_rest(catalog, cx).await?;
+        if taken.is_none() {
+            self.check_references(cx).await?;
+        }
+        Ok(taken)
+    }
+
+    /// After the last row: writes what is still gathered.
+    pub(super) async fn write_rest(
+        &mut self,
+        catalog: &CatalogSnapshot,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Option<Taken>> {
         if let Some(taken) = self.first_taken(catalog, cx, u64::MAX).await? {
             return Ok(Some(taken));
         }
         let load = std::mem::replace(&mut self.load, Load::new(&cx.node.db, 0));
         load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)?;
-        if let Some(excluded) = Box::pin(self.first_excluded(cx)).await? {
-            return Ok(Some(excluded));
-        }
+        Box::pin(self.first_excluded(cx)).await
+    }
+
+    /// After `write_rest`: 23503 if a row refers to one that does not exist.
+    pub(super) async fn check_references(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         for table in &mut self.tables {
             table.references.finish(&table.foreign_keys, cx).await?;
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Shows the rows that were written to the exclusion constraints.

@@ -11,10 +11,11 @@ use super::{Hold, References};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::access::deferred::keys::{Cause, Missing};
+use crate::exec::access::lock::follow;
 use crate::exec::access::read::{lookup, table_cursor};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
-use crate::plan::{ForeignKeyPlan, ModifyPlan};
+use crate::plan::ForeignKeyPlan;
 use crate::privilege::tell::may_know;
 use crate::table::{IndexSource, TableCodec, push_key};
 use crate::types::{self, Datum};
@@ -25,34 +26,32 @@ use storage::engine::Span;
 use storage::key::ColumnOrder;
 use txn::{Key, LatestSource, LockMode, ReadView, WaitPolicy};
 
-/// A new or changed row of a referencing table: the keys whose rows are not there.
-pub(super) async fn check_references(
-    modify: &ModifyPlan,
+/// The key that has to be checked for a new or changed row of a referencing table.
+pub(super) fn new_reference(
+    reference: &Arc<ForeignKeyPlan>,
     eval: &EvalContext<'_>,
     cx: &mut ExecContext<'_>,
     old: Option<&[Datum]>,
     new: &[Datum],
-) -> Result<Vec<Missing>> {
-    let mut missing = vec![];
-    for reference in &modify.references {
-        let unchanged = old.is_some_and(|old| same(&reference.child, &reference.child_columns, old, new));
-        if !unchanged {
-            cx.txn.constraints.follow(reference);
-        }
-        let key: Vec<&Datum> = reference.child_columns.iter().map(|c| &new[*c]).collect();
-        let nulls = key.iter().filter(|v| v.is_null()).count();
-        if nulls > 0 && (!reference.key.match_full || nulls == key.len()) {
-            continue;
-        }
-        if nulls > 0 {
-            return Err(missing_parent(reference, eval, &key));
-        }
-        if !unchanged && !parent_exists(reference, &key, cx).await? {
-            let key = key.into_iter().cloned().collect();
-            missing.push(Missing { reference: reference.clone(), key, cause: Cause::Referencing });
-        }
+) -> Result<Option<Missing>> {
+    let unchanged = old.is_some_and(|old| same(&reference.child, &reference.child_columns, old, new));
+    if !unchanged {
+        cx.txn.constraints.follow(reference);
     }
-    Ok(missing)
+    let key = || reference.child_columns.iter().map(|c| &new[*c]);
+    let nulls = key().filter(|v| v.is_null()).count();
+    if reference.key.match_full && nulls > 0 && nulls < key().len() {
+        return Err(missing_parent(reference, eval, &key().collect::<Vec<_>>()));
+    }
+    let missing =
+        || Missing { reference: reference.clone(), key: key().cloned().collect(), cause: Cause::Referencing };
+    Ok((nulls == 0 && !unchanged).then(missing))
+}
+
+/// As `parent_exists`.
+pub(super) async fn referenced_row_exists(missing: &Missing, cx: &mut ExecContext<'_>) -> Result<bool> {
+    let key: Vec<&Datum> = missing.key.iter().collect();
+    parent_exists(&missing.reference, &key, cx).await
 }
 
 /// Asks a key again: 23503 when rows refer to it and its own row is still not there.
@@ -81,35 +80,18 @@ fn same(codec: &TableCodec, columns: &[usize], old: &[Datum], new: &[Datum]) -> 
     })
 }
 
-/// Looks the referenced key up and locks its row.
+/// Looks the referenced key up and locks its row. Above READ COMMITTED the transaction's snapshot has to have the key too.
 pub(super) async fn parent_exists(
     reference: &ForeignKeyPlan,
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
-    let Some(row_key) = parent_row_key(reference, key, cx).await? else { return Ok(false) };
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
-    let txn = cx.txn.open(cx.node);
-    // A row that is not committed yet is no parent, and is not waited for.
-    if txn.get_latest(&row_key).await.map_err(txn_error)?.is_none() {
-        return Ok(false);
-    }
-    txn.lock_row(&row_key, LockMode::KeyShare, wait).await.map_err(txn_error)?;
-    Ok(txn.get_latest(&row_key).await.map_err(txn_error)?.is_some())
-}
-
-/// The key of the referenced row, by the primary key or through a unique index.
-async fn parent_row_key(
-    reference: &ForeignKeyPlan,
-    key: &[&Datum],
-    cx: &mut ExecContext<'_>,
-) -> Result<Option<Key>> {
     if !reference.is_routed() {
-        return row_key_in(reference.referenced(), reference.key.referenced_index, key, cx).await;
+        return lock_referenced(reference.referenced(), reference.key.referenced_index, key, cx).await;
     }
-    let Some(leaf) = Box::pin(enter_referenced(reference, key, cx)).await? else { return Ok(None) };
+    let Some(leaf) = Box::pin(enter_referenced(reference, key, cx)).await? else { return Ok(false) };
     let index = index_in(&leaf, reference, cx.txn.catalog().snapshot())?;
-    Box::pin(row_key_in(leaf.side(), index, key, cx)).await
+    Box::pin(lock_referenced(leaf.side(), index, key, cx)).await
 }
 
 /// A partition's part of the unique index that a key relies on.
@@ -131,23 +113,42 @@ pub(super) async fn is_in_partition(
     Ok(lookup(view, &found_by.into()).await?.is_some())
 }
 
-async fn row_key_in(
+/// Locks the row that has a key, by the primary key or through a unique index; whether there is one.
+async fn lock_referenced(
     side: Side<'_>,
     index: Oid,
     key: &[&Datum],
     cx: &mut ExecContext<'_>,
-) -> Result<Option<Key>> {
-    let Some(found_by) = lookup_key(side, index, key)?.map(Key::from) else { return Ok(None) };
-    let parent = side.codec;
-    if index == parent.table.primary_key {
-        return Ok(Some(found_by));
+) -> Result<bool> {
+    let Some(found_by) = lookup_key(side, index, key)?.map(Key::from) else { return Ok(false) };
+    let (parent, wait) = (side.codec, WaitPolicy::Wait { timeout: cx.info.lock_timeout });
+    let is_entry = index != parent.table.primary_key;
+    // A row that is not committed yet is no parent, and is not waited for.
+    let mut found = cx.txn.open(cx.node).latest(&found_by).await.map_err(txn_error)?;
+    while let Some(value) = &found.row {
+        let row_key = if is_entry { parent.key_from_suffix(value).into() } else { found_by.clone() };
+        let txn = cx.txn.open(cx.node);
+        txn.lock_row(&row_key, LockMode::KeyShare, wait).await.map_err(txn_error)?;
+        let now = txn.latest(&found_by).await.map_err(txn_error)?;
+        let LatestSource::Committed(changed) = now.source else { return Ok(now.row.is_some()) };
+        if now.row.is_some() && (!is_entry || now.row == found.row) {
+            let snapshot = txn.statement_ts();
+            if is_entry {
+                txn.require(found_by.clone(), changed);
+            }
+            if changed <= snapshot || !txn.isolation().keeps_snapshot() {
+                return Ok(true);
+            }
+            return Ok(Box::pin(lookup(&cx.node.db.view(snapshot), &found_by)).await?.is_some());
+        }
+        if let (Some(_), LatestSource::Committed(seen)) = (&parent.table.partition, found.source) {
+            // Fails with 40001 if the row has moved to another partition.
+            let since = seen.max(txn.statement_ts());
+            Box::pin(follow(cx, &parent.table.name, row_key, since, LockMode::KeyShare, wait)).await?;
+        }
+        found = now;
     }
-    let txn = cx.txn.open(cx.node);
-    let found = txn.latest(&found_by).await.map_err(txn_error)?;
-    if let (Some(_), LatestSource::Committed(seen)) = (&found.row, found.source) {
-        txn.require(found_by, seen);
-    }
-    Ok(found.row.map(|suffix| parent.key_from_suffix(&suffix).into()))
+    Ok(false)
 }
 
 /// The key that tells whether the referenced row is there: its own, or that of its entry in the unique

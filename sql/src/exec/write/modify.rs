@@ -6,13 +6,15 @@
 //! inserter waits for the first one; validation at commit stays the truth.
 //!
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
-//! - `first`: subqueries that run before. `targets`: the rows that an UPDATE or DELETE changes, locked. `conflict`: ON CONFLICT.
+//! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
+//! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two in turns.
 //! - `merge`: MERGE, which does all three. `members`: partitions and heirs, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views ask of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
 //! - `copied`: rows of a COPY that triggers want to hear of.
-//! - `expressions`: RETURNING and the like, by a query where subqueries stand in them.
+//! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
 
+mod claim;
 mod conflict;
 mod copied;
 mod deferrable;
@@ -22,51 +24,46 @@ mod insert;
 mod instead;
 mod members;
 mod merge;
+mod part;
+mod pipe;
 mod row_check;
+mod steps;
 mod store;
 mod targets;
 mod update;
 
 pub(crate) use copied::CopiedRows;
 pub(super) use members::hold_members;
+pub(super) use part::PartsContext;
 
-use super::referential::Task;
-use super::trigger::{Changed, ChangedTable};
-use super::{BulkRows, Router, constraint, foreign_key};
-use crate::exec::access::deferred::keys::Missing;
-use crate::exec::access::{ExecContext, Progress, RowChange, RowSink, Timing};
+use super::after::AfterQueue;
+use super::{BulkRows, Router, constraint};
+use crate::exec::access::{ExecContext, Progress, RowChange, RowSink};
 use crate::exec::batch::GivenRows;
-use crate::exec::row::select::project;
 use crate::expr::{CallContext, EvalContext};
+use crate::ir::SubqueryId;
 use crate::plan::{Member, ModifyAction, ModifyPlan, Plan, RowExprs};
 use crate::resources::HeldRows;
 use crate::table::TableCodec;
 use crate::types::Datum;
-use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use claim::ChangedKeys;
+use pipe::PipedInsert;
+use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use storage::Ts;
 
 /// Rows between two looks at the size of the write buffer and at the cancel token.
 const SPILL_EVERY: u64 = 256;
-/// Rows that are read before they are locked and changed together.
+/// Rows that are read ahead of the one that is changed.
 const BATCH: usize = 256;
 
 /// Progress of a modification: all rows change in the first call; RETURNING rows then go out.
 #[derive(Default)]
 pub(crate) struct ModifyState {
-    /// Results of the parts before this one, when the statement has several that modify.
-    given: Option<GivenRows>,
     done: Option<u64>,
     returning: VecDeque<Vec<Datum>>,
     held: HeldRows,
-}
-
-impl ModifyState {
-    /// A modification that is one part of a statement.
-    pub(super) fn part(given: GivenRows) -> ModifyState {
-        ModifyState { given: Some(given), ..ModifyState::default() }
-    }
 }
 
 /// Everything one modification carries through its functions.
@@ -88,26 +85,24 @@ pub(super) struct Change<'e, 'c> {
     /// The snapshot that showed them then.
     found_at: Option<Ts>,
     pub(super) given: GivenRows,
-    /// Other parts of the statement, or several matches, may reach a row twice: the first change stays.
-    pub(super) once: bool,
+    /// The statement has other parts that modify.
+    pub(super) is_part: bool,
+    /// The part that inserts the RETURNING rows as they come.
+    reader: Option<Box<PipedInsert<'e>>>,
+    /// The columns that the action of a foreign key sets.
+    pub(super) action_sets: Option<&'e [usize]>,
+    /// Kept where both the statement itself and its functions may reach a row a second time.
+    changed_keys: Option<ChangedKeys>,
+    /// The values of uncorrelated subqueries, which run once.
+    subqueries: FxHashMap<SubqueryId, Datum>,
     /// Rows for a RETURNING that needs a query, which runs at the end.
     pub(super) returned: Vec<Vec<Datum>>,
-    /// Foreign keys that point at changed rows.
-    pub(super) referenced: Vec<Task>,
-    /// Keys that new rows refer to and whose rows were not there: another row of the statement may
-    /// still bring them.
-    pub(super) missing: Vec<Missing>,
-    /// Rows that AFTER triggers wait for.
-    pub(super) after: Vec<Changed>,
-    /// All rows that have changed, for those that want to see them together.
-    pub(super) tables: Vec<ChangedTable>,
+    pub(super) after: &'e mut AfterQueue,
     pub(super) returning: VecDeque<Vec<Datum>>,
     /// The memory of the rows that are kept.
     pub(super) held: HeldRows,
     /// Set once many rows have been inserted.
     pub(super) bulk: Option<BulkRows>,
-    /// Where this statement's own deferrable checks begin: keys that rows share, rows that may exclude each other.
-    since: (u64, usize),
 }
 
 pub(crate) async fn run(
@@ -120,23 +115,19 @@ pub(crate) async fn run(
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.done.is_none() {
-        let info = cx.info;
-        cx.txn.write(cx.node, modify.command())?;
-        constraint::pin_schema(plan, modify, cx).await?;
-        let answered = match &modify.first {
-            Some(first) => Some(Box::pin(first::answer(first, plan, params, cx)).await?),
-            None => None,
-        };
+        let answered = prepare(plan, modify, params, cx).await?;
         let params = answered.as_deref().unwrap_or(params);
-        let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
-        let mut change = Change::new(plan, modify, eval, cx);
-        change.given = state.given.clone().unwrap_or_default();
-        change.once = state.given.is_some();
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+        let mut after = AfterQueue::new(&cx.txn.constraints);
+        let mut change = Change::new(plan, modify, eval, cx, &mut after);
         if modify.family.as_ref().is_some_and(|family| family.pruning.is_some()) {
             Box::pin(change.hold_searched()).await?;
         }
         change.cx.txn.changing.push(modify.codec.table.oid);
-        let made = change.make().await;
+        let made = match change.make().await {
+            Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
+            failed => failed,
+        };
         change.cx.txn.changing.pop();
         made.map_err(|error| change.cx.txn.again.passed_on(error))?;
         let Change { affected, returning, held, .. } = change;
@@ -145,6 +136,19 @@ pub(crate) async fn run(
         state.held = held;
     }
     drain(state, modify, max_rows, sink)
+}
+
+/// Pins the table's definition and runs the subqueries that come first; if there are any, the parameters with their answers.
+async fn prepare(
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    cx.txn.write(cx.node, modify.command())?;
+    constraint::pin_schema(plan, modify, cx).await?;
+    let Some(first) = &modify.first else { return Ok(None) };
+    Box::pin(first::answer(first, plan, params, cx)).await.map(Some)
 }
 
 /// Sends RETURNING rows.
@@ -202,9 +206,8 @@ impl<'e, 'c> Change<'e, 'c> {
         modify: &'e ModifyPlan,
         eval: EvalContext<'e>,
         cx: &'e mut ExecContext<'c>,
+        after: &'e mut AfterQueue,
     ) -> Change<'e, 'c> {
-        let constraints = &cx.txn.constraints;
-        let since = (constraints.shared_from_now(), constraints.excluded.len());
         Change {
             plan,
             statement: modify,
@@ -218,16 +221,16 @@ impl<'e, 'c> Change<'e, 'c> {
             sees_latest: false,
             found_at: None,
             given: GivenRows::default(),
-            once: false,
+            is_part: false,
+            reader: None,
+            action_sets: None,
+            changed_keys: None,
+            subqueries: FxHashMap::default(),
             returned: vec![],
-            referenced: vec![],
-            missing: vec![],
-            after: vec![],
-            tables: vec![],
+            after,
             returning: VecDeque::new(),
             held: HeldRows::default(),
             bulk: None,
-            since,
         }
     }
 }
@@ -239,26 +242,19 @@ impl Change<'_, '_> {
 
     async fn make(&mut self) -> Result<()> {
         let modify = self.modify;
-        self.statement_triggers(TriggerTiming::Before).await?;
+        self.begin_commands().await?;
         match &modify.action {
-            ModifyAction::Insert { rows, columns, on_conflict } => {
-                self.insert(rows, columns, on_conflict.as_ref()).await?;
+            ModifyAction::Insert { rows, stages, columns, on_conflict } => {
+                self.insert(rows, stages, columns, on_conflict.as_ref()).await?;
             }
-            ModifyAction::Update { rows, set, sequences } => self.update(rows, set, sequences).await?,
+            ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await?,
             ModifyAction::Delete { rows } => self.delete(rows).await?,
             ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await?,
             ModifyAction::Referential => return Err(SqlError::internal("an action without its statement")),
         }
         self.leave();
         self.finish_returning().await?;
-        self.end().await
-    }
-
-    /// What comes when all rows have changed.
-    async fn end(&mut self) -> Result<()> {
-        self.settle().await?;
-        self.after_rows().await?;
-        self.statement_triggers(TriggerTiming::After).await
+        self.end_commands()
     }
 
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
@@ -272,7 +268,7 @@ impl Change<'_, '_> {
     async fn count(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
         self.affected += 1;
         if let Some(returning) = &self.statement.returning {
-            self.keep_returned(returning, values, elsewhere)?;
+            self.keep_returned(returning, values, elsewhere).await?;
         }
         if self.affected.is_multiple_of(SPILL_EVERY) {
             self.cx.cancel.check()?;
@@ -281,7 +277,12 @@ impl Change<'_, '_> {
         Ok(())
     }
 
-    fn keep_returned(&mut self, returning: &RowExprs, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+    async fn keep_returned(
+        &mut self,
+        returning: &RowExprs,
+        values: &[Datum],
+        elsewhere: &[Datum],
+    ) -> Result<()> {
         let mut whole = self.written().as_named(values);
         if !elsewhere.is_empty() {
             let whole = whole.to_mut();
@@ -291,32 +292,17 @@ impl Change<'_, '_> {
             }
         }
         match returning {
-            RowExprs::Compiled(targets) => {
-                let mut row = Vec::with_capacity(targets.len());
-                project(targets, &self.eval, &whole, &mut row)?;
+            RowExprs::Compiled(_) | RowExprs::Steps(_) => {
+                let row = self.row_values(returning, &whole).await?;
                 self.held.add(&self.cx.node.engine, &row)?;
+                if let Some(reader) = self.reader.take() {
+                    self.pipe(reader, row.clone()).await?;
+                }
                 self.returning.push_back(row);
             }
             RowExprs::Query { .. } => {
                 self.held.add(&self.cx.node.engine, &whole)?;
                 self.returned.push(whole.into_owned());
-            }
-        }
-        Ok(())
-    }
-
-    /// Looks up the keys that a new or changed row refers to. Those that are not there wait for the
-    /// statement's end, or the transaction's.
-    async fn check_references(&mut self, old: Option<&[Datum]>, new: &[Datum]) -> Result<()> {
-        if self.modify.references.is_empty() {
-            return Ok(());
-        }
-        let missing = foreign_key::check_references(self.modify, &self.eval, self.cx, old, new).await?;
-        for missing in missing {
-            let key = &missing.reference.key;
-            match self.cx.txn.constraints.timing(key.oid, key.deferral()) {
-                Timing::Immediate => self.missing.push(missing),
-                Timing::Deferred => self.cx.txn.constraints.wait(&self.cx.node.engine, &missing)?,
             }
         }
         Ok(())

@@ -1,8 +1,10 @@
 //! Statements with data-modifying CTEs: part after part, each one's rows handed to those behind it.
+//! AFTER triggers and foreign keys wait for the last part.
 
-use super::modify::{self, ModifyState};
+use super::modify::{self, PartsContext};
 use crate::exec::access::{AllRows, ExecContext, Progress, RowSink};
-use crate::exec::batch::{self as relational, BatchState, GivenRows};
+use crate::exec::batch::{self as relational, BatchState};
+use crate::expr::{CallContext, EvalContext};
 use crate::ir::GivenSlot;
 use crate::plan::{Part, PartsPlan, Plan, PlanKind};
 use crate::types::Datum;
@@ -55,48 +57,58 @@ async fn run_parts(
 ) -> Result<String> {
     // One snapshot for all: the transaction opens before the first of them reads.
     cx.txn.write(cx.node, parts.command())?;
-    for part in &parts.parts {
-        if let PlanKind::Modify(modify) = &part.kind {
-            modify::hold_members(plan, modify, params, cx).await?;
-        }
+    for modify in parts.modifications() {
+        modify::hold_members(plan, modify, params, cx).await?;
     }
-    let mut given = GivenRows::default();
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let around = cx.txn.changing.len();
+    cx.txn.changing.extend(parts.modifications().map(|modify| modify.codec.table.oid));
+    let tag = run_in_order(state, parts, PartsContext::new(plan, parts, eval, cx), cx).await;
+    cx.txn.changing.truncate(around);
+    tag
+}
+
+async fn run_in_order(
+    state: &mut PartsState,
+    parts: &PartsPlan,
+    mut shared: PartsContext<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<String> {
     let mut tag = String::new();
-    for part in &parts.parts {
-        let mut rows = AllRows::default();
-        let done = run_part(part, plan, params, cx, given.clone(), &mut rows).await?;
-        match part.index {
-            Some(index) => given.set(GivenSlot::With(index), rows.0),
-            None => {
-                tag = done;
-                state.rows = rows.0.into();
+    for group in parts.parts.chunk_by(|_, next| next.piped.is_some()) {
+        for reader in &group[0].begins {
+            if let PlanKind::Modify(modify) = &parts.parts[*reader].kind {
+                Box::pin(shared.begin(modify, cx)).await?;
+            }
+        }
+        let results = run_part(&group[0], &group[1..], &mut shared, cx).await?;
+        for (part, (done, rows)) in group.iter().zip(results) {
+            match part.index {
+                Some(index) => shared.given.set(GivenSlot::With(index), rows),
+                None => (tag, state.rows) = (done, rows.into()),
             }
         }
     }
+    shared.finish(cx).await?;
     Ok(tag)
 }
 
+/// The command tag and the rows of a part, and of each that it is `piped` through.
 async fn run_part(
     part: &Part,
-    plan: &Plan,
-    params: &[Datum],
+    piped: &[Part],
+    shared: &mut PartsContext<'_>,
     cx: &mut ExecContext<'_>,
-    given: GivenRows,
-    rows: &mut AllRows,
-) -> Result<String> {
-    let progress = match &part.kind {
-        PlanKind::Modify(modify) => {
-            let mut state = ModifyState::part(given);
-            Box::pin(modify::run(&mut state, plan, modify, params, cx, None, rows)).await?
-        }
-        PlanKind::Batch(query) => {
-            let mut state = BatchState::over(given);
-            Box::pin(relational::run(&mut state, plan, query, params, cx, None, rows)).await?
-        }
+) -> Result<Vec<(String, Vec<Vec<Datum>>)>> {
+    let query = match &part.kind {
+        PlanKind::Modify(modify) => return Box::pin(shared.modify(modify, piped, cx)).await,
+        PlanKind::Batch(query) => query,
         _ => return Err(SqlError::internal("a part of a statement that is no query")),
     };
-    match progress {
-        Progress::Done(tag) => Ok(tag),
+    let (mut state, mut rows) = (BatchState::over(shared.given.clone()), AllRows::default());
+    let run = relational::run(&mut state, shared.plan, query, shared.eval.params, cx, None, &mut rows);
+    match Box::pin(run).await? {
+        Progress::Done(tag) => Ok(vec![(tag, rows.0)]),
         _ => Err(SqlError::internal("a part of a statement that did not end")),
     }
 }

@@ -1,193 +1,191 @@
 //! What a row's going, or the change of its key, does to the rows that refer to it: the actions of
-//! foreign keys. They run when the statement has changed all its rows, as PostgreSQL's triggers do:
-//! row by row, constraint by constraint in the order of their making, and what an action changes is
-//! followed before the next one begins. The tasks stand on a stack of their own: chains of rows may be
-//! longer than a thread's stack is deep.
+//! foreign keys. Each is an event of the statement's queue (`after`), and runs as an UPDATE or DELETE of the referencing
+//! table whose own events join that queue.
 
+use super::after::Firing;
 use super::children::{has_children, keep_out_new, referring};
 use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::assigned;
 use super::modify::Change;
-use super::trigger::Changed;
 use super::{constraint, foreign_key};
 use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::deferred::packed::push_values;
-use crate::exec::access::{Timing, lock_relation};
+use crate::exec::access::lock_relation;
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
 use crate::info::{Behalf, SessionInfo};
 use crate::ir::Expr;
-use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, TargetRows};
+use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, RowExprs, TargetRows};
 use crate::types::{Datum, TypeRef};
-use crate::words::{TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::HashMap;
 use std::sync::Arc;
 use txn::{LockObject, TableMode, WaitPolicy};
 
-/// A row of a referenced table before and after; `None`: it went away.
-type Replaced = (Vec<Datum>, Option<Vec<Datum>>);
-
-/// One foreign key that points at one changed row.
-pub(super) struct Task {
+/// The referenced key of one foreign key in one changed row, in the constraint's order.
+pub(super) struct KeyChange {
     reference: Arc<ForeignKeyPlan>,
-    row: Arc<Replaced>,
+    pub(super) old: Vec<Datum>,
+    /// `None`: the row was deleted.
+    pub(super) new: Option<Vec<Datum>>,
 }
+
+impl KeyChange {
+    /// From a row before and after; `None`: no referencing row is concerned.
+    pub(super) fn of(
+        reference: &Arc<ForeignKeyPlan>,
+        old: &[Datum],
+        new: Option<&[Datum]>,
+    ) -> Option<KeyChange> {
+        let columns = &reference.parent_columns;
+        if columns.iter().any(|at| old[*at].is_null())
+            || new.is_some_and(|new| is_identical(columns, old, new))
+        {
+            return None;
+        }
+        let key = |row: &[Datum]| columns.iter().map(|at| row[*at].clone()).collect();
+        Some(KeyChange { reference: reference.clone(), old: key(old), new: new.map(key) })
+    }
+}
+
+/// The columns that an action sets, and their values.
+type Assignments = (Vec<usize>, RowExprs);
 
 /// What rows of a referencing table have to pass, and the session as the table's owner has it: he changes them.
 #[derive(Clone)]
-struct Rule {
+pub(super) struct Rule {
     plan: Arc<ModifyPlan>,
     owner: Arc<SessionInfo>,
 }
 
 /// The tables whose rows actions have changed, compiled once per statement.
-type Rules = HashMap<Oid, Rule>;
-
-/// To the triggers of a referencing table, all that actions do to it by one event is one statement.
-struct Cascade {
-    plan: Arc<ModifyPlan>,
-    event: TriggerEvent,
-    changed: Vec<Changed>,
-}
+pub(super) type Rules = HashMap<Oid, Rule>;
 
 impl Change<'_, '_> {
-    /// Keeps what a referenced row was, and became, for the statement's end.
-    pub(super) fn left_behind(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
-        if !self.modify.referenced_by.is_empty() {
-            let row = self.replaced(old, new)?;
-            let task =
-                |reference: &Arc<ForeignKeyPlan>| Task { reference: reference.clone(), row: row.clone() };
-            self.referenced.extend(self.modify.referenced_by.iter().map(task));
-        }
-        Ok(())
-    }
-
-    /// The same for a row that has moved to another partition: it is gone for the keys that do not lead there too.
-    pub(super) fn left_partition(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<()> {
-        let (modify, target, catalog) = (self.modify, &self.statement.codec.table, self.eval.call.catalog);
-        let statement = self.statement;
-        for reference in &modify.referenced_by {
+    /// The foreign keys to the partition in hand itself: a row that moves to another one is deleted for them.
+    pub(super) fn keys_to_partition(&self) -> Result<Vec<Arc<ForeignKeyPlan>>> {
+        let (target, catalog) = (&self.statement.codec.table, self.eval.call.catalog);
+        let mut keys = vec![];
+        for reference in &self.modify.referenced_by {
             let referenced = reference.key.referenced_table;
             let is_above = |above: &TableDescriptor| above.oid == referenced;
-            let follows = is_above(target) || catalog.partitioned_above(target).any(is_above);
-            if !follows && referenced != modify.codec.table.oid {
+            if referenced == self.modify.codec.table.oid {
+                keys.push(reference.clone());
+            } else if !is_above(target) && !catalog.partitioned_above(target).any(is_above) {
                 return Err(moves_below_key(catalog, referenced, target));
             }
+        }
+        Ok(keys)
+    }
+
+    /// Queues the actions of the other foreign keys for such a row, which is updated for them.
+    pub(super) fn left_partition(&mut self, old: &[Datum], new: Option<&[Datum]>) -> Result<()> {
+        let (modify, statement) = (self.modify, self.statement);
+        for reference in
+            modify.referenced_by.iter().filter(|it| it.key.referenced_table != modify.codec.table.oid)
+        {
             // An update is one of the target, which messages name.
             let of_target = statement.referenced_by.iter().find(|own| own.key.oid == reference.key.oid);
-            let (reference, row) = match (of_target, &new) {
-                (Some(own), Some(new)) => {
-                    let [old, new] = [old, &new[..]].map(|row| self.written().as_named(row).into_owned());
-                    (own, self.replaced(&old, Some(new))?)
+            match of_target.zip(new) {
+                Some((own, new)) => {
+                    let [old, new] = [old, new].map(|row| self.written().as_named(row));
+                    self.queue_action(own, &old, Some(&new))?;
                 }
-                _ => (reference, self.replaced(old, new.clone().filter(|_| follows))?),
-            };
-            self.referenced.push(Task { reference: reference.clone(), row });
+                None => self.queue_action(reference, old, new)?,
+            }
         }
         Ok(())
     }
 
-    fn replaced(&mut self, old: &[Datum], new: Option<Vec<Datum>>) -> Result<Arc<Replaced>> {
-        self.held.add(&self.cx.node.engine, old)?;
-        self.held.add(&self.cx.node.engine, new.as_deref().unwrap_or_default())?;
-        Ok(Arc::new((old.to_vec(), new)))
-    }
-
-    /// Carries out the actions of the foreign keys that point at changed rows, then asks again for the
-    /// keys whose rows were not there when the rows that refer to them were written.
-    pub(super) async fn settle(&mut self) -> Result<()> {
-        let mut tasks = std::mem::take(&mut self.referenced);
-        tasks.reverse();
-        let (mut rules, mut cascades) = (Rules::new(), vec![]);
-        while let Some(task) = tasks.pop() {
-            Box::pin(self.act(&task, &mut rules, &mut tasks, &mut cascades)).await?;
-        }
-        for Cascade { plan, event, changed } in cascades {
-            let is_own = self.is_own_event(plan.codec.table.oid, event);
-            let mut heard = Change::new(self.plan, &plan, self.eval, self.cx);
-            heard.after = changed;
-            heard.after_rows().await?;
-            if !is_own {
-                heard.triggers_of_event(TriggerTiming::After, event).await?;
-            }
-        }
-        for missing in std::mem::take(&mut self.missing) {
-            Box::pin(foreign_key::settle(&missing, &self.eval, self.cx)).await?;
-        }
-        self.check_deferrable().await
-    }
-
-    async fn act(
+    /// Deletes the rows that refer to a key, or sets some of their columns, in the table or in each of its `leaves`.
+    async fn change_children(
         &mut self,
-        task: &Task,
-        rules: &mut Rules,
-        tasks: &mut Vec<Task>,
-        cascades: &mut Vec<Cascade>,
+        changed: &KeyChange,
+        leaves: &[Oid],
+        set: Option<&Assignments>,
     ) -> Result<()> {
-        let (reference, (old, new)) = (&task.reference, &*task.row);
-        let key: Vec<Datum> = reference.parent_columns.iter().map(|c| old[*c].clone()).collect();
-        let stays = new.as_ref().is_some_and(|new| is_identical(&reference.parent_columns, old, new));
-        if stays || key.iter().any(Datum::is_null) {
-            return Ok(());
+        let side = changed.reference.referencing();
+        self.begin_commands().await?;
+        if self.statement.family.is_none() {
+            self.change_side(side, &changed.old, set).await?;
         }
-        let action = if new.is_some() { reference.key.on_update } else { reference.key.on_delete };
+        for &table in leaves {
+            let leaf = Leaf::new(self.eval.call.catalog, side, table)?;
+            self.enter_table(table).await?;
+            Box::pin(self.change_side(leaf.side(), &changed.old, set)).await?;
+        }
+        self.end_commands()
+    }
+
+    /// The same in the table in hand, which stores rows.
+    async fn change_side(&mut self, side: Side<'_>, key: &[Datum], set: Option<&Assignments>) -> Result<()> {
+        let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
+        keep_out_new(side, key, self.cx)?;
+        match set {
+            None => self.delete(&TargetRows::Table(read)).await,
+            Some((columns, values)) => self.update(&TargetRows::Table(read), columns, values).await,
+        }
+    }
+}
+
+impl Firing<'_, '_> {
+    /// Carries out the action of a foreign key.
+    pub(super) async fn act(&mut self, changed: KeyChange) -> Result<()> {
+        let key = &changed.reference.key;
+        let action = if changed.new.is_some() { key.on_update } else { key.on_delete };
+        if matches!(action, Action::Cascade | Action::SetNull | Action::SetDefault) {
+            self.change_referring(&changed).await?;
+        }
+        let missing = Missing { reference: changed.reference, key: changed.old, cause: Cause::Referenced };
         match action {
-            Action::NoAction => {
-                let missing = Missing { reference: reference.clone(), key, cause: Cause::Referenced };
-                match self.cx.txn.constraints.timing(reference.key.oid, reference.key.deferral()) {
-                    Timing::Deferred => self.cx.txn.constraints.wait(&self.cx.node.engine, &missing),
-                    Timing::Immediate => foreign_key::settle(&missing, &self.eval, self.cx).await,
-                }
-            }
+            Action::NoAction => self.check_key(&missing).await,
             Action::Restrict => {
-                let key: Vec<&Datum> = key.iter().collect();
-                if has_children(reference, &key, self.cx).await? {
-                    return Err(foreign_key::still_referenced(reference, &self.eval, &key));
+                let key: Vec<&Datum> = missing.key.iter().collect();
+                if has_children(&missing.reference, &key, self.cx).await? {
+                    return Err(foreign_key::still_referenced(&missing.reference, &self.eval, &key));
                 }
                 Ok(())
             }
-            Action::Cascade | Action::SetNull | Action::SetDefault => {
-                self.change_referring(task, &key, rules, tasks, cascades).await?;
-                if action == Action::SetDefault {
-                    // The default may be the very key that went away.
-                    let cause = Cause::Referenced;
-                    self.missing.push(Missing { reference: reference.clone(), key, cause });
-                }
-                Ok(())
-            }
+            // The default may be the very key that went away.
+            Action::SetDefault => foreign_key::settle(&missing, &self.eval, self.cx).await,
+            Action::Cascade | Action::SetNull => Ok(()),
         }
     }
 
-    /// Deletes or changes the rows that refer to a key, in the referencing table or in each of its leaves.
-    async fn change_referring(
-        &mut self,
-        task: &Task,
-        key: &[Datum],
-        rules: &mut Rules,
-        tasks: &mut Vec<Task>,
-        cascades: &mut Vec<Cascade>,
-    ) -> Result<()> {
-        let (reference, named) = (&*task.reference, &task.reference.child.table);
+    /// Runs the UPDATE or DELETE of an action as the table's owner. Its AFTER triggers run as the statement's role.
+    async fn change_referring(&mut self, changed: &KeyChange) -> Result<()> {
+        let (reference, named) = (&*changed.reference, &changed.reference.child.table);
         let leaves = match named.partitioned {
-            Some(_) => enter_referencing(reference, &key.iter().collect::<Vec<_>>(), self.cx).await?,
+            Some(_) => enter_referencing(reference, &changed.old.iter().collect::<Vec<_>>(), self.cx).await?,
             None => vec![],
         };
-        let rule = self.rule(named, rules).await?;
-        let set = self.new_values(task, &rule.owner)?;
-        let event = if set.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
-        let cascade = self.cascade(&rule, event, cascades).await?;
-        let (replaced, changed) =
-            self.change_children(reference, (&rule, &leaves), key, set.as_deref()).await?;
-        cascade.map_or(&mut self.after, |at| &mut cascades[at].changed).extend(changed);
-        tasks.extend(replaced.into_iter().rev());
-        Ok(())
+        let rule = self.rule(named).await?;
+        let set = self.new_values(changed, &rule.owner)?.map(|set| {
+            let (columns, values): (Vec<_>, Vec<_>) = set.into_iter().unzip();
+            (columns, RowExprs::Compiled(values))
+        });
+        let catalog = rule.plan.family.as_ref().map_or(&self.plan.catalog, |family| &family.catalog);
+        let eval = EvalContext { call: CallContext::new(&rule.owner, catalog), ..self.eval };
+        let mut cx = self.cx.with_info(&rule.owner);
+        // As a statement of its own, it may change rows that the statement or another action has changed.
+        let outer = cx.txn.outer_statement();
+        cx.txn.start_statement();
+        let mut change = Change::new(self.plan, &rule.plan, eval, &mut cx, self.queue);
+        change.sees_latest = true;
+        change.action_sets = set.as_ref().map(|(columns, _)| &columns[..]);
+        let done = change.change_children(changed, &leaves, set.as_ref()).await;
+        change.cx.txn.resume(outer);
+        done
     }
 
     /// What an action gives to columns of the referencing table; `None`: it deletes the rows.
-    fn new_values(&self, task: &Task, owner: &Arc<SessionInfo>) -> Result<Option<Vec<(usize, Compiled)>>> {
-        let (reference, key) = (&*task.reference, &task.reference.key);
-        let (action, some) = match &task.row.1 {
+    fn new_values(
+        &self,
+        changed: &KeyChange,
+        owner: &Arc<SessionInfo>,
+    ) -> Result<Option<Vec<(usize, Compiled)>>> {
+        let (reference, key) = (&*changed.reference, &changed.reference.key);
+        let (action, some) = match &changed.new {
             Some(new) if key.on_update == Action::Cascade => return new_key(reference, new).map(Some),
             None if key.on_delete == Action::Cascade => return Ok(None),
             Some(_) => (key.on_update, &[][..]),
@@ -198,49 +196,15 @@ impl Change<'_, '_> {
         Ok(Some(set))
     }
 
-    /// Whether this very statement runs a table's statement triggers for an event.
-    fn is_own_event(&self, table: Oid, event: TriggerEvent) -> bool {
-        table == self.modify.codec.table.oid && self.statement_events().contains(&event)
-    }
-
-    /// The place of the cascade that an action belongs to; a new one runs its BEFORE triggers. `None`: it is part of this
-    /// very statement, whose own rows its triggers of statements see too.
-    async fn cascade(
-        &mut self,
-        rule: &Rule,
-        event: TriggerEvent,
-        all: &mut Vec<Cascade>,
-    ) -> Result<Option<usize>> {
-        let table = rule.plan.codec.table.oid;
-        let has_statement_triggers = rule.plan.triggers.iter().any(|plan| !plan.trigger.each_row);
-        // Updated rows stay apart: `UPDATE OF` would go by the columns that the statement sets.
-        let is_own = self.is_own_event(table, event);
-        if has_statement_triggers && is_own && event == TriggerEvent::Delete {
-            return Ok(None);
-        }
-        if let Some(known) = all.iter().position(|it| (it.plan.codec.table.oid, it.event) == (table, event)) {
-            all[known].plan = rule.plan.clone();
-            return Ok(Some(known));
-        }
-        if !is_own {
-            let mut cx = self.cx.with_info(&rule.owner);
-            Change::new(self.plan, &rule.plan, self.eval, &mut cx)
-                .triggers_of_event(TriggerTiming::Before, event)
-                .await?;
-        }
-        all.push(Cascade { plan: rule.plan.clone(), event, changed: vec![] });
-        Ok(Some(all.len() - 1))
-    }
-
     /// The rule of a referencing table, whose descriptor is held from now on.
-    async fn rule(&mut self, child: &TableDescriptor, rules: &mut Rules) -> Result<Rule> {
+    async fn rule(&mut self, child: &TableDescriptor) -> Result<Rule> {
         let table = child.oid;
         // The partitions are those that have just been looked for.
         let catalog =
             child.partitioned.as_ref().map_or(&self.plan.catalog, |_| self.cx.txn.catalog().shared());
         let fits =
             |rule: &&Rule| rule.plan.family.as_ref().is_none_or(|it| it.catalog.version == catalog.version);
-        if let Some(rule) = rules.get(&table).filter(fits) {
+        if let Some(rule) = self.rules.get(&table).filter(fits) {
             return Ok(rule.clone());
         }
         let catalog = catalog.clone();
@@ -252,7 +216,7 @@ impl Change<'_, '_> {
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
         lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;
         constraint::pin_schema(self.plan, &rule.plan, self.cx).await?;
-        rules.insert(table, rule.clone());
+        self.rules.insert(table, rule.clone());
         Ok(rule)
     }
 
@@ -272,51 +236,6 @@ impl Change<'_, '_> {
             Ok((*column, value))
         };
         reference.child_columns.iter().map(emptied).collect()
-    }
-
-    /// Deletes the rows that refer to a key, or sets some of their columns; the changed rows. The table's owner does it, and
-    /// who runs the statement hears of it: AFTER triggers run for him.
-    async fn change_children(
-        &mut self,
-        reference: &ForeignKeyPlan,
-        (rule, leaves): (&Rule, &[Oid]),
-        key: &[Datum],
-        set: Option<&[(usize, Compiled)]>,
-    ) -> Result<(Vec<Task>, Vec<Changed>)> {
-        let catalog = rule.plan.family.as_ref().map_or(&self.plan.catalog, |family| &family.catalog);
-        let call = CallContext::new(&rule.owner, catalog);
-        let mut cx = self.cx.with_info(&rule.owner);
-        let mut change = Change::new(self.plan, &rule.plan, EvalContext { call, ..self.eval }, &mut cx);
-        change.sees_latest = true;
-        std::mem::swap(&mut change.held, &mut self.held);
-        if rule.plan.family.is_none() {
-            change.change_side(reference.referencing(), key, set).await?;
-        } else {
-            for &table in leaves {
-                let leaf = Leaf::new(change.eval.call.catalog, reference.referencing(), table)?;
-                change.enter_table(table).await?;
-                Box::pin(change.change_side(leaf.side(), key, set)).await?;
-            }
-        }
-        let Change { referenced, missing, after, held, .. } = change;
-        self.missing.extend(missing);
-        self.held = held;
-        Ok((referenced, after))
-    }
-
-    /// The same in the table in hand, which stores rows.
-    async fn change_side(
-        &mut self,
-        side: Side<'_>,
-        key: &[Datum],
-        set: Option<&[(usize, Compiled)]>,
-    ) -> Result<()> {
-        let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
-        keep_out_new(side, key, self.cx)?;
-        match set {
-            None => self.delete(&TargetRows::Table(read)).await,
-            Some(set) => self.update(&TargetRows::Table(read), set, &[]).await,
-        }
     }
 }
 
@@ -343,11 +262,11 @@ fn is_identical(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
 }
 
 fn new_key(reference: &ForeignKeyPlan, new: &[Datum]) -> Result<Vec<(usize, Compiled)>> {
-    let pairs = reference.child_columns.iter().zip(&reference.parent_columns);
+    let pairs = reference.child_columns.iter().zip(new);
     pairs
-        .map(|(child, parent)| {
+        .map(|(child, new)| {
             let ty = reference.child.column_type(*child);
-            let value = assigned(&new[*parent], ty.oid).ok_or_else(|| {
+            let value = assigned(new, ty.oid).ok_or_else(|| {
                 let name = crate::types::format_type(ty.oid, -1);
                 SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
             })?;

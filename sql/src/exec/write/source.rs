@@ -25,6 +25,9 @@ pub(crate) async fn column_value(
             fetch_for_row(cx, eval, sequences).await?;
             expr.eval(eval, row)
         }
+        ColumnSource::Steps(_) => {
+            Err(SqlError::internal("an expression with steps outside of its statement"))
+        }
         ColumnSource::Sequence { sequence, ty } => {
             let descriptor = eval.call.catalog.sequence(*sequence);
             let descriptor =

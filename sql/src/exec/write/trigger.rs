@@ -1,11 +1,11 @@
 //! Triggers: functions of the user that run before or after rows change, or once per statement.
 
 use super::modify::Change;
-use crate::bind::{self, Names};
+use crate::bind::Names;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
 use crate::exec::access::deferred::triggers::WaitingTrigger;
 use crate::exec::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred};
-use crate::oid::derived::{row_array, row_type};
+use crate::oid::derived::row_type;
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
 use crate::table::TableCodec;
 use crate::types::{ArrayDim, ArrayValue, Datum, TypeRef};
@@ -74,120 +74,9 @@ impl Change<'_, '_> {
         )))
     }
 
-    /// Keeps what AFTER triggers want to see.
-    pub(super) fn keep_for_triggers(
-        &mut self,
-        event: Event,
-        old: Option<&[Datum]>,
-        new: Option<&[Datum]>,
-    ) -> Result<()> {
-        self.keep_for_row_triggers(event, old, new)?;
-        if !self.shows_tables(event) {
-            return Ok(());
-        }
-        let [old, new] = [old, new].map(|row| row.map(|row| self.written().as_named(row).into_owned()));
-        self.keep_for_tables(Changed { event, old, new, hearer: Hearer::Tables })
-    }
-
-    /// The same for the triggers of rows alone.
-    pub(super) fn keep_for_row_triggers(
-        &mut self,
-        event: Event,
-        old: Option<&[Datum]>,
-        new: Option<&[Datum]>,
-    ) -> Result<()> {
-        if self.firing(Timing::After, true, event).is_empty() {
-            return Ok(());
-        }
-        let hearer = Hearer::Rows(self.member.map(|member| member.plan.codec.table.oid));
-        self.keep(Changed { event, old: old.map(<[_]>::to_vec), new: new.map(<[_]>::to_vec), hearer })
-    }
-
-    /// The same for transition tables alone.
-    pub(super) fn keep_for_tables(&mut self, changed: Changed) -> Result<()> {
-        if self.shows_tables(changed.event) { self.keep(changed) } else { Ok(()) }
-    }
-
-    fn keep(&mut self, changed: Changed) -> Result<()> {
-        for row in [&changed.old, &changed.new].into_iter().flatten() {
-            self.held.add(&self.cx.node.engine, row)?;
-        }
-        self.after.push(changed);
-        Ok(())
-    }
-
-    /// AFTER ROW triggers, row by row. Those of constraints may have to wait.
-    pub(super) async fn after_rows(&mut self) -> Result<()> {
-        let changed = std::mem::take(&mut self.after);
-        self.tables = self.changed_tables(&changed);
-        for Changed { event, old, new, hearer } in changed {
-            match hearer {
-                Hearer::Tables => continue,
-                Hearer::Rows(None) => self.leave(),
-                Hearer::Rows(Some(member)) => Box::pin(self.enter_table(member)).await?,
-            }
-            for trigger in self.firing(Timing::After, true, event) {
-                let constraint = trigger.trigger.constraint.as_ref();
-                let constraints = &self.cx.txn.constraints;
-                let waits = constraint
-                    .is_some_and(|c| constraints.timing(c.oid, c.deferral) == deferred::Timing::Deferred);
-                if !waits {
-                    self.fire(&trigger, event, old.as_deref(), new.as_deref()).await?;
-                } else if self.concerns(&trigger, old.as_deref(), new.as_deref())? {
-                    let (old, new, codec) = (old.clone(), new.clone(), self.modify.codec.clone());
-                    let waiting = WaitingTrigger { plan: trigger, codec, event, old, new };
-                    self.cx.txn.constraints.wait_for_trigger(&self.cx.node.engine, waiting)?;
-                }
-            }
-        }
-        self.leave();
-        Ok(())
-    }
-
-    /// Whether a trigger wants to see all rows that an event changes.
-    fn shows_tables(&self, event: Event) -> bool {
-        let shows = |plan: &Arc<TriggerPlan>| {
-            let trigger = &plan.trigger;
-            trigger.events.contains(&event) && (trigger.old_table.is_some() || trigger.new_table.is_some())
-        };
-        self.statement.triggers.iter().any(shows)
-    }
-
-    /// The rows before and after, for triggers that want to see all of them.
-    fn changed_tables(&self, changed: &[Changed]) -> Vec<ChangedTable> {
-        let codec = &self.statement.codec;
-        let row = |row: &Vec<Datum>| record(codec, Some(row)).value();
-        let table =
-            |rows: Vec<Datum>| Datum::Array(Arc::new(ArrayValue::of(row_type(codec.table.oid), rows)));
-        let of_event = |event: Event| {
-            let rows =
-                || changed.iter().filter(move |row| row.event == event && row.hearer == Hearer::Tables);
-            let old = rows().filter_map(|row| row.old.as_ref()).map(row).collect();
-            let new = rows().filter_map(|row| row.new.as_ref()).map(row).collect();
-            ChangedTable { event, old: table(old), new: table(new) }
-        };
-        let events = [Event::Insert, Event::Update, Event::Delete];
-        events.into_iter().filter(|event| self.shows_tables(*event)).map(of_event).collect()
-    }
-
-    /// Triggers FOR EACH STATEMENT.
-    pub(super) async fn statement_triggers(&mut self, timing: Timing) -> Result<()> {
-        if self.modify.triggers.is_empty() {
-            return Ok(());
-        }
-        let mut events = self.statement_events();
-        if timing == Timing::After {
-            events.reverse();
-        }
-        for event in events {
-            self.triggers_of_event(timing, event).await?;
-        }
-        Ok(())
-    }
-
-    /// The same for one event.
-    pub(super) async fn triggers_of_event(&mut self, timing: Timing, event: Event) -> Result<()> {
-        for trigger in self.firing(timing, false, event) {
+    /// BEFORE triggers FOR EACH STATEMENT.
+    pub(super) async fn before_statement(&mut self, event: Event) -> Result<()> {
+        for trigger in self.firing(Timing::Before, false, event) {
             self.fire(&trigger, event, None, None).await?;
         }
         Ok(())
@@ -195,12 +84,13 @@ impl Change<'_, '_> {
 
     /// What the statement may do to rows, whether it finds any or not.
     pub(super) fn statement_events(&self) -> Vec<Event> {
-        match &self.modify.action {
+        match &self.statement.action {
             ModifyAction::Insert { on_conflict, .. } => match on_conflict.as_ref().map(|plan| &plan.action) {
                 Some(ConflictUpdate::Update { .. }) => vec![Event::Insert, Event::Update],
                 Some(ConflictUpdate::Nothing) | None => vec![Event::Insert],
             },
             ModifyAction::Update { .. } => vec![Event::Update],
+            ModifyAction::Referential if self.action_sets.is_some() => vec![Event::Update],
             ModifyAction::Delete { .. } | ModifyAction::Referential => vec![Event::Delete],
             ModifyAction::Merge { steps, .. } => {
                 let event_of = |step: &MergeStep| match step.action {
@@ -216,20 +106,41 @@ impl Change<'_, '_> {
     }
 
     /// The triggers that an event runs, in their order.
-    fn firing(&self, timing: Timing, each_row: bool, event: Event) -> Vec<Arc<TriggerPlan>> {
+    pub(super) fn firing(&self, timing: Timing, each_row: bool, event: Event) -> Vec<Arc<TriggerPlan>> {
         let fires = |plan: &&Arc<TriggerPlan>| {
             let trigger = &plan.trigger;
             let columns = &trigger.columns;
             trigger.timing == timing
                 && trigger.each_row == each_row
                 && trigger.events.contains(&event)
-                && (event != Event::Update || columns.is_empty() || self.sets_any(columns))
+                && (event != Event::Update
+                    || columns.is_empty()
+                    || columns.iter().any(|it| self.updates(*it as usize - 1)))
         };
         self.modify.triggers.iter().filter(fires).cloned().collect()
     }
 
+    /// Whether `UPDATE OF` a column of the table in hand fires. A generated column is updated with the columns that it
+    /// reads, and always if a BEFORE trigger could change those.
+    fn updates(&self, column: usize) -> bool {
+        let modify = self.modify;
+        let may_change_row =
+            |it: &Trigger| it.timing == Timing::Before && it.each_row && it.events.contains(&Event::Update);
+        let generated = modify.generated.iter().position(|(at, _)| *at == column);
+        self.sets_any(&[column])
+            || generated.is_some_and(|at| {
+                self.sets_any(&modify.generated_from[at])
+                    || modify.codec.table.triggers.iter().any(may_change_row)
+            })
+    }
+
     /// Whether the WHEN of a trigger is met.
-    fn concerns(&self, plan: &TriggerPlan, old: Option<&[Datum]>, new: Option<&[Datum]>) -> Result<bool> {
+    pub(super) fn concerns(
+        &self,
+        plan: &TriggerPlan,
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> Result<bool> {
         let Some(condition) = &plan.condition else { return Ok(true) };
         let width = self.modify.codec.width();
         let row = |row: Option<&[Datum]>| row.map_or_else(|| vec![Datum::Null; width], <[_]>::to_vec);
@@ -247,14 +158,7 @@ impl Change<'_, '_> {
         if !self.concerns(plan, old, new)? {
             return Ok(Returned::Record(record(codec, new.or(old))));
         }
-        let mut variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);
-        let array = TypeRef::of(row_array(codec.table.oid));
-        if let Some(tables) = self.tables.iter().find(|tables| tables.event == event) {
-            let named = [(&plan.trigger.old_table, &tables.old), (&plan.trigger.new_table, &tables.new)];
-            for (name, rows) in named.into_iter().filter_map(|(name, rows)| Some((name.as_ref()?, rows))) {
-                variables.add(&bind::changed_rows(name), array, rows.clone());
-            }
-        }
+        let variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);
         run(plan, variables, self.cx).await
     }
 
@@ -289,16 +193,8 @@ impl Change<'_, '_> {
     }
 }
 
-/// The rows that a statement has changed by one kind of event, as arrays of rows.
-#[derive(Debug)]
-pub(super) struct ChangedTable {
-    event: Event,
-    old: Datum,
-    new: Datum,
-}
-
 /// A row of a table as NEW or OLD; without one it is null, and its fields are there to ask for.
-fn record(codec: &TableCodec, row: Option<&[Datum]>) -> Record {
+pub(super) fn record(codec: &TableCodec, row: Option<&[Datum]>) -> Record {
     let place = |c: &Column| c.number as usize - 1;
     let fields = codec.table.live_columns().map(|c| (c.name.clone(), codec.column_type(place(c))));
     let null = Record::null(row_type(codec.table.oid), fields.collect());
@@ -312,7 +208,7 @@ fn record(codec: &TableCodec, row: Option<&[Datum]>) -> Record {
 }
 
 /// What the function of a trigger finds.
-fn variables(
+pub(super) fn variables(
     trigger: &Trigger,
     codec: &TableCodec,
     catalog: &CatalogSnapshot,
@@ -397,7 +293,11 @@ pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<b
     Ok(ran)
 }
 
-async fn run(plan: &TriggerPlan, variables: Variables, cx: &mut ExecContext<'_>) -> Result<Returned> {
+pub(super) async fn run(
+    plan: &TriggerPlan,
+    variables: Variables,
+    cx: &mut ExecContext<'_>,
+) -> Result<Returned> {
     let may_end = std::mem::replace(&mut cx.txn.may_end, MayEnd::No);
     let depth = cx.info.clone();
     let _inside = depth.trigger_depth.enter();
@@ -409,28 +309,4 @@ async fn run(plan: &TriggerPlan, variables: Variables, cx: &mut ExecContext<'_>)
     };
     cx.txn.may_end = may_end;
     returned
-}
-
-/// A changed row for AFTER triggers: what happened, before, after.
-pub(super) struct Changed {
-    event: Event,
-    old: Option<Vec<Datum>>,
-    new: Option<Vec<Datum>>,
-    hearer: Hearer,
-}
-
-/// Whom a changed row is kept for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Hearer {
-    /// The triggers of rows: those of a member of the target's family, or else the target's.
-    Rows(Option<Oid>),
-    /// The transition tables of the target, whose columns the row has.
-    Tables,
-}
-
-impl Changed {
-    /// A row that has gone to another partition, for transition tables.
-    pub(super) fn moved(old: Vec<Datum>, new: Vec<Datum>) -> Changed {
-        Changed { event: Event::Update, old: Some(old), new: Some(new), hearer: Hearer::Tables }
-    }
 }

@@ -68,14 +68,10 @@ impl RowCompiler<'_> {
         if column.identity.is_some() {
             return Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence"));
         }
-        let expr = self.bound_default(column)?;
-        match nextval_of(&expr) {
-            Some(_) => Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence")),
-            None => Ok(expr),
-        }
+        self.bound_default(column)
     }
 
-    pub(super) fn default_expr(&self, column: &Column) -> Result<Compiled> {
+    fn default_expr(&self, column: &Column) -> Result<Compiled> {
         match self.default_source(column)? {
             ColumnSource::Expr(expr) => Ok(expr),
             _ => Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence")),

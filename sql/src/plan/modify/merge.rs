@@ -1,6 +1,7 @@
 //! MERGE: its clauses over the target's row and what the source brings.
 
-use super::by_query::{Elsewhere, expanded, target_query};
+use super::by_query::{Elsewhere, over_row};
+use super::steps::never_waits;
 use super::{
     ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, refuse_value,
 };
@@ -27,23 +28,16 @@ pub enum MergeStepAction {
     /// `columns` take from the row that `values` make.
     Insert {
         columns: Vec<(usize, ColumnSource)>,
-        values: RowExprs,
+        values: Vec<ColumnSource>,
     },
 }
 
 impl RowCompiler<'_> {
     pub(super) fn merge(&self, clauses: &[MergeClause], mut elsewhere: Elsewhere) -> Result<ModifyAction> {
-        let mut own: Vec<Vec<Expr>> = vec![];
-        for clause in clauses {
-            let mut exprs = expanded(self.modify, self.given(clause)?)?;
-            exprs.iter_mut().try_for_each(|e| elsewhere.take(e))?;
-            own.push(exprs);
-        }
-        let columns = elsewhere.columns.clone();
-        let steps = clauses.iter().zip(own).map(|(clause, exprs)| self.step(clause, exprs, &columns));
+        let steps =
+            clauses.iter().map(|clause| self.step(clause, self.moved(self.given(clause)?, &mut elsewhere)?));
         let steps = steps.collect::<Result<_>>()?;
-        let rows = TargetRows::Query(Box::new(target_query(self.modify, elsewhere, self.around)));
-        Ok(ModifyAction::Merge { rows, steps })
+        Ok(ModifyAction::Merge { rows: TargetRows::Query(self.target_query(elsewhere)?), steps })
     }
 
     /// The expressions of a clause: its condition, then its values that are not DEFAULT.
@@ -51,14 +45,7 @@ impl RowCompiler<'_> {
         let mut exprs: Vec<Expr> = clause.condition.iter().cloned().collect();
         match &clause.action {
             MergeAction::Nothing | MergeAction::Delete => {}
-            MergeAction::Update { set } => {
-                for (number, expr) in set {
-                    exprs.push(match expr.kind {
-                        ExprKind::Default => self.default_tree(self.column(*number)?)?,
-                        _ => expr.clone(),
-                    });
-                }
-            }
+            MergeAction::Update { set } => exprs.extend(self.assignments(set)?.1),
             MergeAction::Insert { values, .. } => {
                 exprs.extend(values.iter().filter(|e| !is_default(e)).cloned())
             }
@@ -66,19 +53,18 @@ impl RowCompiler<'_> {
         Ok(exprs)
     }
 
-    fn step(&self, clause: &MergeClause, mut exprs: Vec<Expr>, elsewhere: &[Expr]) -> Result<MergeStep> {
+    fn step(&self, clause: &MergeClause, mut exprs: Vec<Expr>) -> Result<MergeStep> {
         let values = exprs.split_off(usize::from(clause.condition.is_some()));
         let condition = match exprs.is_empty() {
             true => None,
-            false => Some(self.row_exprs(exprs, elsewhere)?),
+            false => Some(self.row_exprs(exprs)?),
         };
         let action = match &clause.action {
             MergeAction::Nothing => MergeStepAction::Nothing,
             MergeAction::Delete => MergeStepAction::Delete,
-            MergeAction::Update { set } => MergeStepAction::Update {
-                columns: set.iter().map(|(number, _)| *number as usize - 1).collect(),
-                values: self.row_exprs(values, elsewhere)?,
-            },
+            MergeAction::Update { set } => {
+                MergeStepAction::Update { columns: self.assignments(set)?.0, values: self.row_exprs(values)? }
+            }
             MergeAction::Insert { columns, values: written, overriding } => {
                 let mut given = vec![];
                 for (number, expr) in columns.iter().zip(written).filter(|(_, e)| !is_default(e)) {
@@ -94,9 +80,13 @@ impl RowCompiler<'_> {
                     };
                     Ok((position(column), source))
                 });
+                let value = |expr: Expr| match never_waits(&expr, &self.cx.catalog) {
+                    true => over_row(&expr).map(ColumnSource::Expr),
+                    false => self.source_in_steps(expr),
+                };
                 MergeStepAction::Insert {
                     columns: sources.collect::<Result<_>>()?,
-                    values: self.row_exprs(values, elsewhere)?,
+                    values: values.into_iter().map(value).collect::<Result<_>>()?,
                 }
             }
         };

@@ -1,6 +1,6 @@
 //! What policies and the check options of views ask of a row.
 
-use super::by_query::expanded;
+use super::by_query::expanded_after;
 use super::{RowCompiler, RowExprs};
 use crate::Result;
 use crate::ir::{CheckedRow, RowCheck};
@@ -18,7 +18,7 @@ pub struct RowCheckPlan {
 impl RowCompiler<'_> {
     pub(super) fn row_checks(&self) -> Result<Vec<RowCheckPlan>> {
         let plan = |check: &RowCheck| {
-            let condition = self.row_exprs(expanded(self.modify, vec![check.condition.clone()])?, &[])?;
+            let condition = self.row_exprs(expanded_after(self.modify, vec![check.condition.clone()])?)?;
             Ok(RowCheckPlan { row: check.row, name: check.name.clone(), condition })
         };
         self.modify.row_checks.iter().map(plan).collect()

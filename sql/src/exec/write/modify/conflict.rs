@@ -10,10 +10,27 @@ use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
-use txn::Key;
+use smallvec::SmallVec;
+use txn::{Key, LatestSource};
 
 /// What `xmax` shows of a row that the statement has found and locked: transactions have no small numbers here.
 const SOME_TRANSACTION: Oid = Oid(1);
+
+/// A key of a new row in an arbiter index.
+enum UniqueKey {
+    /// The key of the row itself.
+    Primary(Key),
+    /// That of an index entry, whose value leads to the row.
+    Entry(Key),
+}
+
+impl UniqueKey {
+    fn key(&self) -> &Key {
+        match self {
+            UniqueKey::Primary(key) | UniqueKey::Entry(key) => key,
+        }
+    }
+}
 
 impl Change<'_, '_> {
     /// The row that stands in the way of a new one, if ON CONFLICT handles it: key and values.
@@ -31,9 +48,8 @@ impl Change<'_, '_> {
             return Err(deferrable_arbiter(self.cx, codec, &index.name));
         }
         let by_key = !self.codec().has_row_id() && handles(self.codec().table.primary_key);
-        if by_key && let Some(row) = self.lock_latest(key).await? {
-            return Ok(Some((key.clone(), self.decode(key, &row)?)));
-        }
+        let mut unique: SmallVec<[UniqueKey; 2]> =
+            by_key.then(|| UniqueKey::Primary(key.clone())).into_iter().collect();
         for at in 0..self.codec().indexes.len() {
             let index = &self.codec().indexes[at];
             if !handles(index.oid) || !(index.unique || index.exclusion.is_some()) {
@@ -45,12 +61,75 @@ impl Change<'_, '_> {
                 // Only DO NOTHING comes this far, and looks at no values.
                 return Ok(Some((conflict.row, vec![])));
             }
-            let Some(entry) = self.entry(at, values, key)?.filter(|entry| entry.exclusive) else { continue };
-            if let Some(existing) = self.row_with(&entry.key.into()).await? {
+            let entry = self.entry(at, values, key)?.filter(|entry| entry.exclusive);
+            unique.extend(entry.map(|entry| UniqueKey::Entry(entry.key.into())));
+        }
+        if matches!(on_conflict.action, ConflictUpdate::Nothing) {
+            return Ok(Box::pin(self.first_taken(&mut unique)).await?.map(|key| (key, vec![])));
+        }
+        for unique in &unique {
+            if let Some(existing) = self.row_to_update(unique).await? {
                 return Ok(Some(existing));
             }
         }
         Ok(None)
+    }
+
+    /// For DO NOTHING: a row that has one of the keys. It is not locked. If there is none the keys are, for the new row.
+    async fn first_taken(&mut self, unique: &mut [UniqueKey]) -> Result<Option<Key>> {
+        // A key that is taken goes first, so that the others are not locked in vain.
+        for at in 1..unique.len() {
+            if self.latest(unique[at].key()).await?.is_some() {
+                unique[..=at].rotate_right(1);
+                break;
+            }
+        }
+        for unique in &*unique {
+            let Some(value) = self.lock_if_absent(unique.key()).await? else { continue };
+            let key = match unique {
+                UniqueKey::Primary(key) => key.clone(),
+                UniqueKey::Entry(_) => self.codec().key_from_suffix(&value).into(),
+            };
+            self.require_visible(&key).await?;
+            return Ok(Some(key));
+        }
+        Ok(None)
+    }
+
+    /// Above READ COMMITTED, 40001 for a conflict with a row version that the snapshot does not have.
+    async fn require_visible(&mut self, key: &Key) -> Result<()> {
+        let txn = self.cx.txn.open(self.cx.node);
+        if !txn.isolation().keeps_snapshot() {
+            return Ok(());
+        }
+        let newest = txn.latest(key).await.map_err(txn_error)?;
+        if matches!(newest.source, LatestSource::Committed(changed) if changed > txn.statement_ts()) {
+            return Err(txn_error(txn::Error::WriteConflict { key: key.clone() }));
+        }
+        // SERIALIZABLE validates this read at commit.
+        self.sees(key).await.map(drop)
+    }
+
+    async fn lock_if_absent(&mut self, key: &Key) -> Result<Option<Bytes>> {
+        let timeout = self.cx.info.lock_timeout;
+        self.cx.txn.open(self.cx.node).lock_if_absent(key, timeout).await.map_err(txn_error)
+    }
+
+    /// For DO UPDATE: the row that has a key, locked. If there is none the key is locked, for the new row.
+    async fn row_to_update(&mut self, unique: &UniqueKey) -> Result<Option<(Key, Vec<Datum>)>> {
+        // A row that was deleted after the transaction's snapshot is no conflict.
+        if self.cx.txn.options().isolation.keeps_snapshot()
+            && Box::pin(self.lock_if_absent(unique.key())).await?.is_none()
+        {
+            return Ok(None);
+        }
+        match unique {
+            UniqueKey::Entry(entry) => self.row_with(entry).await,
+            UniqueKey::Primary(key) => {
+                let Some(row) = self.lock_latest(key).await? else { return Ok(None) };
+                Ok(Some((key.clone(), self.decode(key, &row)?)))
+            }
+        }
     }
 
     /// The index that stands for one of the target's in the table in hand.
@@ -83,7 +162,7 @@ impl Change<'_, '_> {
         }
     }
 
-    async fn latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
+    pub(super) async fn latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
         self.cx.txn.open(self.cx.node).get_latest(key).await.map_err(txn_error)
     }
 
@@ -96,7 +175,7 @@ impl Change<'_, '_> {
         let ConflictUpdate::Update { columns, values: set, filter } = &on_conflict.action else {
             return Ok(());
         };
-        if self.wrote(&key) {
+        if self.wrote(&key).await? {
             return Err(SqlError::new(
                 SqlState::CARDINALITY_VIOLATION,
                 "ON CONFLICT DO UPDATE command cannot affect row a second time",
@@ -107,14 +186,14 @@ impl Change<'_, '_> {
         }
         let both = [self.as_named(&existing), self.as_named(proposed)].concat();
         if let Some(filter) = filter
-            && !matches!(self.row_values(filter, &both).await?[..], [Datum::Bool(true)])
+            && !self.holds(filter, &both).await?
         {
             return Ok(());
         }
         self.check_row(CheckedRow::Conflicting, &existing).await?;
-        let mut values = existing.clone();
-        for (column, value) in columns.iter().zip(self.row_values(set, &both).await?) {
-            values[self.place_of(*column)?] = value;
+        let values = self.assigned(&existing, columns, set, &both).await?;
+        if self.statement.calls_functions {
+            self.check_untouched(&key, "updated").await?;
         }
         let xmax = self.xmax(SOME_TRANSACTION);
         self.replace(&key, &existing, values, &xmax).await

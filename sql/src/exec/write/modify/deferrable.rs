@@ -3,7 +3,7 @@
 use super::Change;
 use crate::Result;
 use crate::exec::access::Timing;
-use crate::exec::write::{exclusion, shared_key};
+use crate::exec::write::exclusion;
 use crate::table::IndexCodec;
 use crate::types::Datum;
 use txn::Key;
@@ -32,18 +32,5 @@ impl Change<'_, '_> {
             None => Ok(false),
             Some(exclusion) => exclusion.differ(&self.eval, old, values),
         }
-    }
-
-    /// All rows have changed: what is deferrable, but not deferred, is checked. What a statement around this one has
-    /// left open waits for that one's end.
-    pub(in crate::exec::write) async fn check_deferrable(&mut self) -> Result<()> {
-        let ((shared, excluded), constraints) = (self.since, &self.cx.txn.constraints);
-        if constraints.shared_from_now() > shared {
-            Box::pin(shared_key::settle(self.cx, shared, false)).await?;
-        }
-        if self.cx.txn.constraints.excluded.len() > excluded {
-            Box::pin(exclusion::check_deferrable(self.cx, excluded, false)).await?;
-        }
-        Ok(())
     }
 }

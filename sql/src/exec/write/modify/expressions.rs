@@ -1,40 +1,53 @@
 //! Expressions over changed rows, and queries that a modification runs for itself.
 
-use super::{Change, Collected};
-use crate::exec::access::Progress;
+use super::Change;
+use crate::exec::access::AllRows;
 use crate::exec::batch::{self as relational, BatchState, GivenRows};
 use crate::ir::GivenSlot;
 use crate::plan::{BatchPlan, RowExprs};
 use crate::types::Datum;
 use crate::{Result, SqlError};
+use futures::future::BoxFuture;
 
 impl Change<'_, '_> {
-    /// All rows of a query, over what is handed to it.
-    pub(super) async fn query_rows(&mut self, plan: &BatchPlan, given: GivenRows) -> Result<Vec<Vec<Datum>>> {
-        let mut state = BatchState::over(given);
-        let mut rows = vec![];
-        loop {
-            let mut batch = Collected::default();
-            let params = self.eval.params;
-            let run = relational::run(&mut state, self.plan, plan, params, self.cx, None, &mut batch);
-            let progress = Box::pin(run).await?;
-            rows.append(&mut batch.rows);
-            if matches!(progress, Progress::Done(_)) {
-                return Ok(rows);
-            }
-        }
+    /// All rows of a query, over what is handed to it. The future's type is erased: with the batch executor's inside of it,
+    /// those of the callers would be nested deeper than the compiler follows.
+    pub(super) fn query_rows<'q>(
+        &'q mut self,
+        plan: &'q BatchPlan,
+        given: GivenRows,
+    ) -> BoxFuture<'q, Result<Vec<Vec<Datum>>>> {
+        Box::pin(async move {
+            let (mut state, mut rows) = (BatchState::over(given), AllRows::default());
+            relational::run(&mut state, self.plan, plan, self.eval.params, self.cx, None, &mut rows).await?;
+            Ok(rows.0)
+        })
     }
 
     /// The values of expressions over one row.
     pub(super) async fn row_values(&mut self, exprs: &RowExprs, row: &[Datum]) -> Result<Vec<Datum>> {
         match exprs {
             RowExprs::Compiled(exprs) => exprs.iter().map(|e| e.eval(&self.eval, row)).collect(),
-            RowExprs::Query { plan, columns } => {
-                let given = self.over_rows(columns, std::slice::from_ref(&row.to_vec()));
-                let rows = self.query_rows(plan, given).await?;
-                rows.into_iter().next().ok_or_else(|| SqlError::internal("a row's expressions gave no row"))
-            }
+            RowExprs::Steps(steps) => Box::pin(self.run_steps(steps, row)).await,
+            RowExprs::Query { plan, columns } => Box::pin(self.query_row(plan, columns, row)).await,
         }
+    }
+
+    /// Whether a single expression is true for a row.
+    pub(super) async fn holds(&mut self, condition: &RowExprs, row: &[Datum]) -> Result<bool> {
+        Ok(matches!(self.row_values(condition, row).await?[..], [Datum::Bool(true)]))
+    }
+
+    /// The row that a query makes of some `columns` of a row.
+    pub(super) async fn query_row(
+        &mut self,
+        plan: &BatchPlan,
+        columns: &[usize],
+        row: &[Datum],
+    ) -> Result<Vec<Datum>> {
+        let given = self.over_rows(columns, &[row.to_vec()]);
+        let mut rows = self.query_rows(plan, given).await?;
+        rows.pop().ok_or_else(|| SqlError::internal("a row's expressions gave no row"))
     }
 
     /// RETURNING with subqueries: one query over all changed rows.

@@ -5,10 +5,11 @@ use crate::exec::access::newest::Again;
 use crate::exec::access::{Progress, RowChange};
 use crate::exec::batch::{self as relational, BatchState};
 use crate::exec::row::select::{self, SelectState};
+use crate::exec::write::after::AfterEvent;
 use crate::exec::write::source::column_value;
 use crate::exec::write::{BulkRows, constraint};
 use crate::ir::CheckedRow;
-use crate::plan::{ColumnSource, ConflictPlan, InsertRows};
+use crate::plan::{ColumnSource, ConflictPlan, InsertRows, RowStage};
 use crate::types::Datum;
 use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError};
@@ -21,6 +22,7 @@ impl Change<'_, '_> {
     pub(super) async fn insert(
         &mut self,
         rows: &InsertRows,
+        stages: &[RowStage],
         columns: &[(usize, ColumnSource)],
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
@@ -30,6 +32,9 @@ impl Change<'_, '_> {
                     Some(plan) => self.query_rows(plan, self.given.clone()).await?.pop().unwrap_or_default(),
                     None => vec![],
                 };
+                if let [only] = &rows[..] {
+                    return self.insert_single(only, &computed, columns, on_conflict).await;
+                }
                 for row in rows {
                     let mut input = Vec::with_capacity(row.len());
                     for source in row {
@@ -45,10 +50,7 @@ impl Change<'_, '_> {
                     let params = self.eval.params;
                     let run = select::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
                     let progress = Box::pin(run).await?;
-                    for row in &batch.rows {
-                        self.insert_row(row, columns, on_conflict).await?;
-                    }
-                    self.go_on_in_bulk(on_conflict).await?;
+                    Box::pin(self.insert_batch(batch, stages, columns, on_conflict)).await?;
                     if matches!(progress, Progress::Done(_)) {
                         break;
                     }
@@ -62,10 +64,7 @@ impl Change<'_, '_> {
                     let run =
                         relational::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
                     let progress = Box::pin(run).await?;
-                    for row in &batch.rows {
-                        self.insert_row(row, columns, on_conflict).await?;
-                    }
-                    self.go_on_in_bulk(on_conflict).await?;
+                    Box::pin(self.insert_batch(batch, stages, columns, on_conflict)).await?;
                     if matches!(progress, Progress::Done(_)) {
                         break;
                     }
@@ -73,6 +72,43 @@ impl Change<'_, '_> {
             }
         }
         self.end_bulk().await
+    }
+
+    /// Inserts rows of a query.
+    async fn insert_batch(
+        &mut self,
+        batch: Collected,
+        stages: &[RowStage],
+        columns: &[(usize, ColumnSource)],
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        for row in batch.rows {
+            self.insert_staged(row, stages, columns, on_conflict).await?;
+        }
+        // A function would not see rows that are only gathered.
+        if self.statement.calls_functions && !stages.is_empty() {
+            return Ok(());
+        }
+        self.go_on_in_bulk(on_conflict).await
+    }
+
+    /// Inserts what the `stages` make of a row.
+    pub(super) async fn insert_staged(
+        &mut self,
+        mut row: Vec<Datum>,
+        stages: &[RowStage],
+        columns: &[(usize, ColumnSource)],
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        for stage in stages {
+            if let Some(filter) = &stage.filter
+                && !self.holds(filter, &row).await?
+            {
+                return Ok(());
+            }
+            row = self.row_values(&stage.values, &row).await?;
+        }
+        self.insert_row(&row, columns, on_conflict).await
     }
 
     /// Many rows go in bulk, if nobody wants to hear of each.
@@ -90,16 +126,39 @@ impl Change<'_, '_> {
     }
 
     async fn end_bulk(&mut self) -> Result<()> {
-        let Some(bulk) = self.bulk.take() else { return Ok(()) };
-        let taken = Box::pin(bulk.finish(self.eval.call.catalog, self.cx)).await?;
-        taken.map_or(Ok(()), |taken| Err(taken.error))
+        let Some(mut bulk) = self.bulk.take().map(Box::new) else { return Ok(()) };
+        if let Some(taken) = Box::pin(bulk.write_rest(self.eval.call.catalog, self.cx)).await? {
+            return Err(taken.error);
+        }
+        self.after.push(&self.cx.node.engine, AfterEvent::CheckBulk(bulk))
     }
 
-    async fn source_value(&self, source: &ColumnSource, input: &[Datum]) -> Result<Datum> {
-        column_value(self.cx, &self.eval, source, input, &[]).await
+    async fn source_value(&mut self, source: &ColumnSource, input: &[Datum]) -> Result<Datum> {
+        let ColumnSource::Steps(steps) = source else {
+            return column_value(self.cx, &self.eval, source, input, input).await;
+        };
+        let value = Box::pin(self.run_steps(steps, input)).await?.pop();
+        value.ok_or_else(|| SqlError::internal("an expression without a value"))
     }
 
-    pub(super) async fn insert_row(
+    /// Inserts the only row of a VALUES, whose `given` values are over `input`. As in PostgreSQL, they and the defaults
+    /// are evaluated together in the order of the table's columns.
+    pub(super) async fn insert_single(
+        &mut self,
+        given: &[ColumnSource],
+        input: &[Datum],
+        columns: &[(usize, ColumnSource)],
+        on_conflict: Option<&ConflictPlan>,
+    ) -> Result<()> {
+        let mut values = vec![Datum::Null; self.codec().width()];
+        for (column, source) in columns {
+            let source = if let ColumnSource::Input(at) = source { &given[*at] } else { source };
+            values[*column] = self.source_value(source, input).await?;
+        }
+        self.insert_values(values, on_conflict).await
+    }
+
+    async fn insert_row(
         &mut self,
         input: &[Datum],
         columns: &[(usize, ColumnSource)],
@@ -175,8 +234,7 @@ impl Change<'_, '_> {
         }
         self.write_new(&key, &values).await?;
         self.check_row(CheckedRow::Written, &values).await?;
-        self.check_references(None, &values).await?;
-        self.keep_for_triggers(TriggerEvent::Insert, None, Some(&values))?;
+        self.queue_row(TriggerEvent::Insert, [None, Some(&values)]).await?;
         let xmax = self.xmax(Oid::NONE);
         self.changed(RowChange::Insert, &values, &xmax).await
     }

@@ -5,8 +5,8 @@
 
 use super::Change;
 use crate::exec::access::{ExecContext, RowChange};
+use crate::exec::write::after::AfterQueue;
 use crate::exec::write::constraint::{self, Written};
-use crate::exec::write::trigger::Changed;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::CheckedRow;
 use crate::plan::{Member, ModifyAction, ModifyPlan, Plan};
@@ -28,7 +28,7 @@ pub(in crate::exec::write) async fn hold_members(
         return Ok(());
     }
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-    Change::new(plan, modify, eval, cx).hold_searched().await
+    Change::new(plan, modify, eval, cx, &mut AfterQueue::default()).hold_searched().await
 }
 
 impl<'e> Change<'e, '_> {
@@ -104,11 +104,12 @@ impl<'e> Change<'e, '_> {
     }
 
     /// Whether an UPDATE gives a value to one of these columns of the table in hand.
-    pub(in crate::exec::write) fn sets_any(&self, columns: &[i16]) -> bool {
-        let Some(member) = self.member else { return self.statement.sets_any(columns) };
-        let positions: Vec<usize> = columns.iter().map(|number| *number as usize - 1).collect();
-        let above = member.columns.above(&positions).into_iter().map(|at| at as i16 + 1);
-        self.statement.sets_any(&above.collect::<Vec<_>>())
+    pub(in crate::exec::write) fn sets_any(&self, columns: &[usize]) -> bool {
+        let above = self.member.map(|member| member.columns.above(columns));
+        above.as_deref().unwrap_or(columns).iter().any(|column| match self.action_sets {
+            Some(set) => set.contains(column),
+            None => self.statement.action.sets(*column),
+        })
     }
 
     /// Whether a changed row is outside the bounds of the table in hand.
@@ -135,19 +136,18 @@ impl<'e> Change<'e, '_> {
             if self.before_row(TriggerEvent::Delete, Some(old), None).await?.is_none() {
                 return Ok(());
             }
-            self.check_untouched(key, "updated")?;
+            self.check_untouched(key, "updated").await?;
         }
         self.lock_key_of(key).await?;
         self.erase(key, old).await?;
         self.cx.txn.tally.add(&source.plan.codec, self.cx.info, RowChange::Delete);
-        self.keep_for_row_triggers(TriggerEvent::Delete, Some(old), None)?;
+        let keys = self.keys_to_partition()?;
+        self.queue_row_events(TriggerEvent::Delete, [Some(old), None], &keys).await?;
         let values = self.enter_partition(source.columns.up(&values)).await?;
         let arrived = self.arrive(key, values, elsewhere).await?;
-        if let Some(new) = &arrived {
-            self.keep_for_tables(Changed::moved(source.columns.up(old), new.clone()))?;
-        }
+        self.capture(TriggerEvent::Update, [Some(&source.columns.up(old)), arrived.as_deref()])?;
         self.enter(source);
-        self.left_partition(old, arrived.map(|new| source.columns.down(new)))
+        self.left_partition(old, arrived.map(|new| source.columns.down(new)).as_deref())
     }
 
     /// The partition that a row is about to leave, if the statement may move it.
@@ -174,8 +174,7 @@ impl<'e> Change<'e, '_> {
         self.cx.txn.open(self.cx.node).moved(from.clone(), key.clone());
         self.write_new(&key, &values).await?;
         self.check_row(CheckedRow::Written, &values).await?;
-        self.check_references(None, &values).await?;
-        self.keep_for_row_triggers(TriggerEvent::Insert, None, Some(&values))?;
+        self.queue_row_events(TriggerEvent::Insert, [None, Some(&values)], &[]).await?;
         self.changed(RowChange::Insert, &values, elsewhere).await?;
         Ok(Some(self.as_named(&values).into_owned()))
     }

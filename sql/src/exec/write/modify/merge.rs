@@ -1,38 +1,79 @@
 //! MERGE: the first step that fits each row of the source.
 
 use super::Change;
-use super::targets::Targets;
+use super::claim::Claimed;
+use super::targets::{Found, Targets};
 use crate::ir::CheckedRow;
 use crate::plan::{MergeStep, MergeStepAction, TargetRows};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
-use txn::Key;
+use txn::{Key, LockMode};
 
 impl Change<'_, '_> {
     pub(super) async fn merge(&mut self, rows: &TargetRows, steps: &[MergeStep]) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
-        while let Some((unmatched, matched)) = targets.next_merged(self, rows).await? {
-            for (key, row) in matched {
-                if self.wrote(&key) {
-                    return Err(second_time());
-                }
-                self.enter_holder(&key).await?;
-                let named = self.as_named(&row);
-                if let Some(step) = self.step_for(steps, true, &named).await? {
-                    self.merge_matched(step, &key, &row).await?;
-                }
-            }
-            self.leave();
-            for row in unmatched {
+        while let Some(batch) = targets.next(self, rows, LockMode::NoKeyUpdate).await? {
+            for found in batch {
+                let unmatched = match found {
+                    Found::Keyless(row) => Some(row),
+                    Found::Unlocked(key, row) | Found::Locked(key, row) => {
+                        self.merge_matched(rows, steps, key, row).await?
+                    }
+                };
+                let Some(row) = unmatched else { continue };
+                self.leave();
                 if let Some(step) = self.step_for(steps, false, &row).await?
                     && let MergeStepAction::Insert { columns, values } = &step.action
                 {
-                    let input = self.row_values(values, &row).await?;
-                    self.insert_row(&input, columns, None).await?;
+                    self.insert_single(values, &row, columns, None).await?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Locks the row only if a step changes it, and chooses the step again for a newer version. Gives the source row back
+    /// if a concurrent change has taken its match away.
+    async fn merge_matched(
+        &mut self,
+        rows: &TargetRows,
+        steps: &[MergeStep],
+        mut key: Key,
+        mut row: Vec<Datum>,
+    ) -> Result<Option<Vec<Datum>>> {
+        self.enter_holder(&key).await?;
+        let Some(mut action) = self.change_for(steps, &row).await? else { return Ok(None) };
+        let deletes = |action: &MergeStepAction| matches!(action, MergeStepAction::Delete);
+        let mode = if deletes(action) { LockMode::Update } else { LockMode::NoKeyUpdate };
+        match self.lock_found(rows, &key, &row, mode).await? {
+            Claimed::Unchanged => {}
+            Claimed::Gone => return Ok(Some(self.as_named(&row).into_owned())),
+            Claimed::Newer(now, newest) => {
+                let Some(again) = self.change_for(steps, &newest).await? else { return Ok(None) };
+                (key, row, action) = (now, newest, again);
+                if deletes(action) {
+                    self.lock_key_of(&key).await?;
+                }
+            }
+        }
+        self.change_matched(rows, action, &key, row).await?;
+        Ok(None)
+    }
+
+    /// The UPDATE or DELETE that the steps choose for a matched row, checked against the table's policies.
+    async fn change_for<'s>(
+        &mut self,
+        steps: &'s [MergeStep],
+        row: &[Datum],
+    ) -> Result<Option<&'s MergeStepAction>> {
+        let action = self.step_for(steps, true, &self.as_named(row)).await?.map(|step| &step.action);
+        let checked = match action {
+            Some(MergeStepAction::Update { .. }) => CheckedRow::MatchedToUpdate,
+            Some(MergeStepAction::Delete) => CheckedRow::MatchedToDelete,
+            Some(MergeStepAction::Nothing | MergeStepAction::Insert { .. }) | None => return Ok(None),
+        };
+        self.check_row(checked, &row[..self.codec().width()]).await?;
+        Ok(action)
     }
 
     async fn step_for<'s>(
@@ -44,9 +85,7 @@ impl Change<'_, '_> {
         for step in steps.iter().filter(|step| step.matched == matched) {
             let fits = match &step.condition {
                 None => true,
-                Some(condition) => {
-                    matches!(self.row_values(condition, row).await?[..], [Datum::Bool(true)])
-                }
+                Some(condition) => self.holds(condition, row).await?,
             };
             if fits {
                 return Ok(Some(step));
@@ -55,23 +94,26 @@ impl Change<'_, '_> {
         Ok(None)
     }
 
-    async fn merge_matched(&mut self, step: &MergeStep, key: &Key, row: &[Datum]) -> Result<()> {
+    async fn change_matched(
+        &mut self,
+        rows: &TargetRows,
+        action: &MergeStepAction,
+        key: &Key,
+        row: Vec<Datum>,
+    ) -> Result<()> {
         let (old, elsewhere) = row.split_at(self.codec().width());
-        match &step.action {
-            MergeStepAction::Nothing | MergeStepAction::Insert { .. } => Ok(()),
-            MergeStepAction::Delete => {
-                self.check_row(CheckedRow::MatchedToDelete, old).await?;
-                self.remove(key, row.to_vec()).await
-            }
+        let new = match action {
             MergeStepAction::Update { columns, values } => {
-                self.check_row(CheckedRow::MatchedToUpdate, old).await?;
-                let mut new = old.to_vec();
-                let named = self.as_named(row);
-                for (column, value) in columns.iter().zip(self.row_values(values, &named).await?) {
-                    new[self.place_of(*column)?] = value;
-                }
-                self.replace(key, old, new, elsewhere).await
+                Some(self.assigned(old, columns, values, &self.as_named(&row)).await?)
             }
+            _ => None,
+        };
+        if !self.is_first_change(rows, key, "updated").await? {
+            return Err(second_time());
+        }
+        match new {
+            Some(new) => self.replace(key, old, new, elsewhere).await,
+            None => self.remove(key, row).await,
         }
     }
 }

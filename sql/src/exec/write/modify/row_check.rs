@@ -27,8 +27,7 @@ impl Change<'_, '_> {
         let modify = self.statement;
         for check in modify.row_checks.iter().filter(|check| check.row == row) {
             let named = self.written().as_named(values);
-            let answer = Box::pin(self.row_values(&check.condition, &named)).await?;
-            if !matches!(answer[..], [Datum::Bool(true)]) {
+            if !Box::pin(self.holds(&check.condition, &named)).await? {
                 return Err(self.refused(check, values));
             }
         }

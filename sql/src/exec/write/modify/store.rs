@@ -3,7 +3,6 @@
 use super::Change;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::write::shared_key;
-use crate::plan::ModifyAction;
 use crate::table::{Entries, Entry, duplicate_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -107,9 +106,9 @@ impl Change<'_, '_> {
     }
 
     /// Locks a row that the statement has read and is about to change.
-    pub(super) async fn lock_seen(&mut self, key: &Key) -> Result<txn::Locked> {
+    pub(super) async fn lock_seen(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
-        lock_target(self.cx, &self.modify.codec.table.name, key, self.strength(), wait, Known::Seen).await
+        lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Seen).await
     }
 
     /// Locks a key; its newest row, the transaction's own writes included.
@@ -130,17 +129,6 @@ impl Change<'_, '_> {
         self.lock(row, LockMode::Update).await.map(drop)
     }
 
-    /// How strongly the rows that are found are locked before anything is known of their change.
-    pub(super) fn strength(&self) -> LockMode {
-        match self.statement.action {
-            ModifyAction::Update { .. } => LockMode::NoKeyUpdate,
-            ModifyAction::Insert { .. }
-            | ModifyAction::Delete { .. }
-            | ModifyAction::Merge { .. }
-            | ModifyAction::Referential => LockMode::Update,
-        }
-    }
-
     pub(super) fn decode(&self, key: &[u8], row: &[u8]) -> Result<Vec<Datum>> {
         let codec = self.codec();
         let mut values = vec![Datum::Null; codec.width()];
@@ -148,9 +136,9 @@ impl Change<'_, '_> {
         Ok(values)
     }
 
-    /// Whether this very statement wrote the key already.
-    pub(super) fn wrote(&mut self, key: &Key) -> bool {
-        self.cx.txn.open(self.cx.node).wrote_in_statement(key)
+    /// Whether this statement, or one inside of it, wrote the key already.
+    pub(super) async fn wrote(&mut self, key: &Key) -> Result<bool> {
+        self.cx.txn.open(self.cx.node).wrote_in_statement(key).await.map_err(txn_error)
     }
 
     /// Removes a row and its index entries.
@@ -162,7 +150,7 @@ impl Change<'_, '_> {
             self.spill_terms(at).await?;
         }
         self.cx.txn.open(self.cx.node).delete(key.clone());
-        Ok(())
+        self.note_changed(key)
     }
 
     pub(super) async fn replace_entries(&mut self, key: &Key, old: &[Datum], values: &[Datum]) -> Result<()> {

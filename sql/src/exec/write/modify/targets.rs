@@ -1,19 +1,16 @@
-//! The rows that an UPDATE or DELETE changes, locked, in batches.
+//! The rows that an UPDATE, DELETE or MERGE finds, in batches.
 
 use super::{BATCH, Change, Collected};
-use crate::exec::access::lock::follow;
+use crate::exec::access::Progress;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
-use crate::exec::access::{Progress, shown_writer};
 use crate::exec::batch::{self as relational, BatchState};
 use crate::exec::row::select::passes;
-use crate::ir::GivenSlot;
 use crate::plan::{Access, TableRead, TargetQuery, TargetRows, Way};
-use crate::table::system_value;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
-use txn::{Key, Locked, Lookup, ReadView, WaitPolicy};
+use crate::{Oid, Result, SqlError};
+use txn::{Key, LockMode, Lookup, ReadView};
 
-/// The rows to change: each with its values, then what the query found with it elsewhere.
+/// Where the next rows to change come from.
 pub(super) enum Targets {
     /// One row by its key.
     Key(Option<Key>),
@@ -26,7 +23,17 @@ pub(super) enum Targets {
     Members(std::vec::IntoIter<Oid>, Option<(Oid, Box<Targets>)>),
 }
 
-type Batch = Vec<(Key, Vec<Datum>)>;
+/// A row's values, then what the query found with it elsewhere.
+pub(super) enum Found {
+    /// As the snapshot has it.
+    Unlocked(Key, Vec<Datum>),
+    /// In its newest version, which meets the whole condition.
+    Locked(Key, Vec<Datum>),
+    /// A row of a view, or a source row of MERGE without a match.
+    Keyless(Vec<Datum>),
+}
+
+type Batch = Vec<Found>;
 
 impl Targets {
     pub(super) async fn open(change: &mut Change<'_, '_>, rows: &TargetRows) -> Result<Targets> {
@@ -37,7 +44,9 @@ impl Targets {
             }
             TargetRows::Query(_) => {
                 // A join may find a row several times: only its first match counts.
-                change.once = true;
+                if change.statement.runs_statements() {
+                    change.changed_keys.get_or_insert_default();
+                }
                 let state = Box::new(BatchState::over(change.given.clone()));
                 return Ok(Targets::Query { state, ended: false });
             }
@@ -67,17 +76,17 @@ impl Targets {
         &mut self,
         change: &mut Change<'_, '_>,
         rows: &TargetRows,
+        mode: LockMode,
     ) -> Result<Option<Batch>> {
         match (self, rows) {
             (Targets::Query { ended: true, .. }, _) => Ok(None),
             (Targets::Query { state, ended }, TargetRows::Query(query)) => {
-                let found = change.found(state, query, ended).await?;
-                change.lock_found(query, found).await.map(Some)
+                Box::pin(change.found(state, query, ended)).await.map(Some)
             }
             (Targets::Members(left, in_work), _) => {
-                Box::pin(Targets::next_of_members(change, left, in_work)).await
+                Box::pin(Targets::next_of_members(change, left, in_work, mode)).await
             }
-            (found, TargetRows::Table(read)) => found.next_read(change, read).await,
+            (found, TargetRows::Table(read)) => found.next_read(change, read, mode).await,
             _ => Err(SqlError::internal("targets of another kind than planned")),
         }
     }
@@ -86,6 +95,7 @@ impl Targets {
         change: &mut Change<'_, '_>,
         left: &mut std::vec::IntoIter<Oid>,
         in_work: &mut Option<(Oid, Box<Targets>)>,
+        mode: LockMode,
     ) -> Result<Option<Batch>> {
         while let Some(table) = in_work.as_ref().map(|(table, _)| *table).or_else(|| left.next()) {
             change.enter_table(table).await?;
@@ -95,7 +105,7 @@ impl Targets {
                 Some((_, targets)) => targets,
                 None => Box::new(Targets::of_read(change, read).await?),
             };
-            if let Some(batch) = targets.next_read(change, read).await? {
+            if let Some(batch) = targets.next_read(change, read, mode).await? {
                 *in_work = Some((table, targets));
                 return Ok(Some(batch));
             }
@@ -103,45 +113,19 @@ impl Targets {
         Ok(None)
     }
 
-    /// For MERGE: source rows without a row of the target, and those with one, locked.
-    pub(super) async fn next_merged(
+    async fn next_read(
         &mut self,
         change: &mut Change<'_, '_>,
-        rows: &TargetRows,
-    ) -> Result<Option<(Vec<Vec<Datum>>, Batch)>> {
-        let (Targets::Query { state, ended }, TargetRows::Query(query)) = (self, rows) else {
-            return Err(SqlError::internal("MERGE without a query"));
-        };
-        if *ended {
-            return Ok(None);
-        }
-        let found = change.found(state, query, ended).await?;
-        let (unmatched, matched): (Vec<_>, Vec<_>) = found.into_iter().partition(|row| row[0].is_null());
-        let unmatched = unmatched.iter().map(|row| change.whole(row)).collect();
-        Ok(Some((unmatched, change.lock_found(query, matched).await?)))
-    }
-
-    async fn next_read(&mut self, change: &mut Change<'_, '_>, read: &TableRead) -> Result<Option<Batch>> {
+        read: &TableRead,
+        mode: LockMode,
+    ) -> Result<Option<Batch>> {
         match self {
             Targets::Query { .. } | Targets::Members(..) => {
                 Err(SqlError::internal("targets of another kind than planned"))
             }
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
-                // A row that the snapshot does not have is no target, and is not waited for.
-                let is_seen = change.sees(&key).await?;
-                read.codec.count_lookup(change.cx.info, is_seen);
-                if !is_seen {
-                    return Ok(None);
-                }
-                let locked = change.lock(&key, change.strength()).await?;
-                if locked.changed_since_snapshot {
-                    return Ok(Some(change.changed_target(read, key, locked).await?.into_iter().collect()));
-                }
-                let Some(row) = change.newest(&key, locked).await? else { return Ok(Some(vec![])) };
-                let values = change.decode(&key, &row)?;
-                let passes = passes(read, &change.eval, &values)?;
-                Ok(Some(if passes { vec![(key, values)] } else { vec![] }))
+                Ok(change.found_by_key(read, key, mode).await?.map(|found| vec![found]))
             }
             Targets::Cursor(cursor, way) => {
                 let read = read.by(*way);
@@ -150,10 +134,10 @@ impl Targets {
                     while let Some((key, row)) = cursor.next_in_block() {
                         let values = change.decode(key, row)?;
                         if passes(read, &change.eval, &values)? {
-                            batch.push((Key::copy_from_slice(key), values));
+                            batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
                         }
                         if batch.len() == BATCH {
-                            return change.lock_batch(read, batch).await.map(Some);
+                            return Ok(Some(batch));
                         }
                     }
                     change.cx.cancel.check()?;
@@ -161,7 +145,7 @@ impl Targets {
                         break;
                     }
                 }
-                if batch.is_empty() { Ok(None) } else { change.lock_batch(read, batch).await.map(Some) }
+                if batch.is_empty() { Ok(None) } else { Ok(Some(batch)) }
             }
         }
     }
@@ -176,7 +160,7 @@ impl Change<'_, '_> {
     }
 
     /// Whether the row is there for the statement.
-    async fn sees(&mut self, key: &Key) -> Result<bool> {
+    pub(super) async fn sees(&mut self, key: &Key) -> Result<bool> {
         if self.sees_latest {
             let view = self.latest_view();
             return Ok(Box::pin(lookup(&view, key)).await?.is_some());
@@ -191,105 +175,61 @@ impl Change<'_, '_> {
         }
     }
 
-    /// Locks rows found by a scan. Rows that changed meanwhile are asked again; rows that went away
-    /// drop out.
-    async fn lock_batch(&mut self, read: &TableRead, batch: Batch) -> Result<Batch> {
-        let mut kept = Vec::with_capacity(batch.len());
-        for (key, values) in batch {
-            let locked = self.lock_seen(&key).await?;
-            if !locked.changed_since_snapshot {
-                kept.push((key, values));
-                continue;
-            }
-            kept.extend(self.changed_target(read, key, locked).await?);
-        }
-        Ok(kept)
-    }
-
-    /// A locked row that has changed since it was found, if its newest version still fits.
-    async fn changed_target(
-        &mut self,
-        read: &TableRead,
-        key: Key,
-        locked: Locked,
-    ) -> Result<Option<(Key, Vec<Datum>)>> {
-        let Some((key, values)) = self.newest_of(key, locked).await? else { return Ok(None) };
-        Ok(read.fits(&self.eval, &values)?.then_some((key, values)))
-    }
-
-    /// The newest version of a locked row that has changed since it was found, and its key, where it is locked too.
-    async fn newest_of(&mut self, found: Key, locked: Locked) -> Result<Option<(Key, Vec<Datum>)>> {
-        let since = match self.found_at {
-            Some(found_at) => found_at,
-            None => self.cx.txn.open(self.cx.node).statement_ts(),
-        };
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
-        let (table, mode) = (&self.modify.codec.table.name, self.strength());
-        let Some(key) = follow(self.cx, table, found.clone(), since, mode, wait).await? else {
-            return Ok(None);
-        };
-        let latest = match key == found {
-            true => self.newest(&key, locked).await?,
-            false => self.cx.txn.open(self.cx.node).get_latest(&key).await.map_err(txn_error)?,
-        };
-        let Some(row) = latest else { return Ok(None) };
-        let values = self.decode(&key, &row)?;
-        Ok(Some((key, values)))
-    }
-
     /// The next rows of the query that finds them.
     async fn found(
         &mut self,
         state: &mut BatchState,
         query: &TargetQuery,
         ended: &mut bool,
-    ) -> Result<Vec<Vec<Datum>>> {
+    ) -> Result<Batch> {
         let mut batch = Collected::default();
         let params = self.eval.params;
         let run = relational::run(state, self.plan, &query.rows, params, self.cx, None, &mut batch);
         *ended = matches!(Box::pin(run).await?, Progress::Done(_));
-        Ok(batch.rows)
-    }
-
-    /// Locks rows that a query found: key, columns, what came from elsewhere. A row that changed since
-    /// the snapshot is looked for again, in its newest version.
-    async fn lock_found(&mut self, query: &TargetQuery, found: Vec<Vec<Datum>>) -> Result<Batch> {
-        if self.statement.is_instead() {
-            // The rows of a view have no keys to lock.
-            return Ok(found.iter().map(|row| (Key::default(), self.whole(row))).collect());
-        }
-        let mut kept = Vec::with_capacity(found.len());
-        for row in found {
-            // An outer join may find no row of the target.
-            let Some(Datum::Bytes(key)) = row.first() else { continue };
+        let mut found = Vec::with_capacity(batch.rows.len());
+        for row in batch.rows {
+            let Some(Datum::Bytes(key)) = row.first() else {
+                found.push(Found::Keyless(self.whole(&row)));
+                continue;
+            };
             let key = Key::copy_from_slice(key);
             self.enter_holder(&key).await?;
-            let locked = self.lock_seen(&key).await?;
-            if !locked.changed_since_snapshot {
-                let stored = self.beyond_target(&key).await?;
-                kept.push((key, self.as_stored(&row, stored)));
-                continue;
-            }
-            let Some((key, values)) = self.newest_of(key, locked).await? else { continue };
-            let (named, live) = (self.as_named(&values), self.statement.codec.live_columns());
-            let mut target: Vec<Datum> = live.iter().map(|at| named[*at].clone()).collect();
-            for number in &query.system {
-                target.push(self.system_column(*number, &key).await?);
-            }
-            let mut given = self.given.clone();
-            given.set(GivenSlot::Target, vec![target]);
-            if let Some(row) = self.query_rows(&query.recheck, given).await?.first() {
-                kept.push((key, self.as_stored(row, Some(values))));
-            }
+            let stored = self.beyond_target(&key).await?;
+            found.push(Found::Unlocked(key, self.as_stored(&row, stored)));
         }
-        Ok(kept)
+        Ok(found)
     }
 
-    /// A system column of the newest version of a row.
-    async fn system_column(&mut self, number: i16, key: &Key) -> Result<Datum> {
-        let view = self.cx.txn.open(self.cx.node).fresh_view();
-        let writer = shown_writer(view.writer(key).await.map_err(txn_error)?, self.cx.info)?;
-        system_value(self.codec(), number, key, writer)
+    /// The row of a whole key, if it meets the condition.
+    async fn found_by_key(&mut self, read: &TableRead, key: Key, mode: LockMode) -> Result<Option<Found>> {
+        // A row that the snapshot does not have is no target, and is not waited for.
+        let is_seen = self.sees(&key).await?;
+        read.codec.count_lookup(self.cx.info, is_seen);
+        if !is_seen {
+            return Ok(None);
+        }
+        // Neither is a row that fails a further condition, and one that the statement has changed counts as it was.
+        if !self.sees_latest && (read.filter.is_some() || self.statement.filter.is_some() || self.is_part) {
+            let values = Box::pin(self.seen_row(&key)).await?;
+            return Ok(passes(read, &self.eval, &values)?.then_some(Found::Unlocked(key, values)));
+        }
+        let locked = self.lock(&key, mode).await?;
+        if locked.changed_since_snapshot {
+            let Some(now) = self.follow_row(&key, mode).await? else { return Ok(None) };
+            let row = if now == key { self.newest(&key, locked).await? } else { self.latest(&now).await? };
+            let Some(row) = row else { return Ok(None) };
+            let values = self.decode(&now, &row)?;
+            return Ok(read.fits(&self.eval, &values)?.then_some(Found::Locked(now, values)));
+        }
+        let Some(row) = self.newest(&key, locked).await? else { return Ok(None) };
+        let values = self.decode(&key, &row)?;
+        Ok(passes(read, &self.eval, &values)?.then_some(Found::Locked(key, values)))
+    }
+
+    /// A row that the statement's snapshot has.
+    async fn seen_row(&mut self, key: &Key) -> Result<Vec<Datum>> {
+        let row = lookup(&self.cx.txn.view(self.cx.node), key).await?;
+        self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
     }
 
     /// The row of a key, if the table in hand has columns that the target lacks: no query shows these.
@@ -297,10 +237,7 @@ impl Change<'_, '_> {
         if self.codec().live_columns().len() == self.statement.codec.live_columns().len() {
             return Ok(None);
         }
-        let view = self.cx.txn.view(self.cx.node);
-        let row = Box::pin(lookup(&view, key)).await?;
-        self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
-            .map(Some)
+        Box::pin(self.seen_row(key)).await.map(Some)
     }
 
     /// A found row as one of the table in hand, over its `stored` values; then what came with it.

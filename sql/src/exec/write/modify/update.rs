@@ -1,57 +1,59 @@
-//! UPDATE and DELETE of the rows that `targets` has found and locked.
+//! UPDATE and DELETE of the rows that `targets` has found.
 
 use super::Change;
 use super::targets::Targets;
+use crate::Result;
 use crate::exec::access::RowChange;
 use crate::exec::access::newest::Again;
-use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::write::constraint;
 use crate::ir::CheckedRow;
-use crate::plan::TargetRows;
+use crate::plan::{RowExprs, TargetRows};
 use crate::table::IndexCodec;
 use crate::types::Datum;
 use crate::words::TriggerEvent;
-use crate::{Result, SqlError, SqlState};
-use txn::Key;
+use txn::{Key, LockMode};
 
 impl Change<'_, '_> {
-    /// 27000 for a row that a BEFORE trigger has changed under the hands of its statement.
-    pub(super) fn check_untouched(&mut self, key: &Key, what: &str) -> Result<()> {
-        // What follows a foreign key may come to a row several times.
-        if self.sees_latest || !self.wrote(key) {
-            return Ok(());
-        }
-        let message = format!(
-            "tuple to be {what} was already modified by an operation triggered by the current command"
-        );
-        Err(SqlError::new(SqlState::TRIGGERED_DATA_CHANGE_VIOLATION, message).with_hint(
-            "Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.",
-        ))
-    }
-
     pub(in crate::exec::write) async fn update(
         &mut self,
         rows: &TargetRows,
-        set: &[(usize, crate::expr::Compiled)],
-        sequences: &[crate::expr::Compiled],
+        columns: &[usize],
+        set: &RowExprs,
     ) -> Result<()> {
+        let mode = LockMode::NoKeyUpdate;
         let mut targets = Targets::open(self, rows).await?;
-        while let Some(batch) = targets.next(self, rows).await? {
-            for (key, row) in batch {
-                if self.once && self.wrote(&key) {
-                    continue;
+        while let Some(batch) = targets.next(self, rows, mode).await? {
+            for found in batch {
+                let Some((key, row)) = self.claim(rows, found, mode).await? else { continue };
+                let (old, elsewhere) = row.split_at(self.codec().width());
+                let values = self.assigned(old, columns, set, &self.as_named(&row)).await?;
+                if self.is_first_change(rows, &key, "updated").await? {
+                    self.replace(&key, old, values, elsewhere).await?;
                 }
-                self.enter_holder(&key).await?;
-                let ((old, elsewhere), named) = (row.split_at(self.codec().width()), self.as_named(&row));
-                let mut values = old.to_vec();
-                fetch_for_row(self.cx, &self.eval, sequences).await?;
-                for (column, expr) in set {
-                    values[self.place_of(*column)?] = expr.eval(&self.eval, &named)?;
-                }
-                self.replace(&key, old, values, elsewhere).await?;
             }
         }
         Ok(())
+    }
+
+    /// A row of the table in hand with the values of SET, which are evaluated over `input`.
+    pub(super) async fn assigned(
+        &mut self,
+        old: &[Datum],
+        columns: &[usize],
+        set: &RowExprs,
+        input: &[Datum],
+    ) -> Result<Vec<Datum>> {
+        let mut values = old.to_vec();
+        if let RowExprs::Compiled(exprs) = set {
+            for (column, expr) in columns.iter().zip(exprs) {
+                values[self.place_of(*column)?] = expr.eval(&self.eval, input)?;
+            }
+        } else {
+            for (column, value) in columns.iter().zip(self.row_values(set, input).await?) {
+                values[self.place_of(*column)?] = value;
+            }
+        }
+        Ok(values)
     }
 
     /// Deletes a locked row: its values, then what was found with it elsewhere.
@@ -65,23 +67,22 @@ impl Change<'_, '_> {
             if self.before_row(TriggerEvent::Delete, Some(&row), None).await?.is_none() {
                 return Ok(());
             }
-            self.check_untouched(key, "deleted")?;
+            self.check_untouched(key, "deleted").await?;
         }
         self.erase(key, &row).await?;
-        self.keep_for_triggers(TriggerEvent::Delete, Some(&row), None)?;
-        self.changed(RowChange::Delete, &row, &elsewhere).await?;
-        self.left_behind(&row, None)
+        self.queue_row(TriggerEvent::Delete, [Some(&row), None]).await?;
+        self.changed(RowChange::Delete, &row, &elsewhere).await
     }
 
     pub(in crate::exec::write) async fn delete(&mut self, rows: &TargetRows) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
-        while let Some(batch) = targets.next(self, rows).await? {
-            for (key, row) in batch {
-                if self.once && self.wrote(&key) {
-                    continue;
+        while let Some(batch) = targets.next(self, rows, LockMode::Update).await? {
+            for found in batch {
+                if let Some((key, row)) = self.claim(rows, found, LockMode::Update).await?
+                    && self.is_first_change(rows, &key, "deleted").await?
+                {
+                    self.remove(&key, row).await?;
                 }
-                self.enter_holder(&key).await?;
-                self.remove(&key, row).await?;
             }
         }
         Ok(())
@@ -105,7 +106,7 @@ impl Change<'_, '_> {
                 Some(row) => values = row,
                 None => return Ok(()),
             }
-            self.check_untouched(key, "updated")?;
+            self.check_untouched(key, "updated").await?;
         }
         if self.leaves_partition(&mut values)? {
             return Box::pin(self.move_row(key, old, values, elsewhere)).await;
@@ -125,6 +126,7 @@ impl Change<'_, '_> {
             let mut row = vec![];
             codec.encode_row(&values, &mut row)?;
             self.cx.txn.open(self.cx.node).put(key.clone(), row.into());
+            self.note_changed(key)?;
             self.replace_entries(key, old, &values).await?;
         } else {
             self.lock_key_of(key).await?;
@@ -133,10 +135,8 @@ impl Change<'_, '_> {
             self.write_new(&new_key, &values).await?;
         }
         self.check_row(CheckedRow::Written, &values).await?;
-        self.check_references(Some(old), &values).await?;
-        self.keep_for_triggers(TriggerEvent::Update, Some(old), Some(&values))?;
-        self.changed(RowChange::Update, &values, elsewhere).await?;
-        self.left_behind(old, Some(values))
+        self.queue_row(TriggerEvent::Update, [Some(old), Some(&values)]).await?;
+        self.changed(RowChange::Update, &values, elsewhere).await
     }
 
     /// Whether the change touches a unique key, which foreign keys may refer to.
