@@ -120,6 +120,17 @@ impl Query {
         self.group_by.iter().chain(rest).for_each(visit);
     }
 
+    /// Whether it reads columns of a query around it.
+    pub(crate) fn is_correlated(&self) -> bool {
+        let mut reads = false;
+        self.for_each_query(0, &mut |query, depth| {
+            query.for_each_expr(&mut |e| {
+                e.walk(&mut |e| reads |= matches!(e.kind, ExprKind::Column(c) if c.levels_up > depth))
+            });
+        });
+        reads
+    }
+
     /// This query and every query inside it, with the number of queries around each.
     pub fn for_each_query<'q>(&'q self, depth: u16, visit: &mut dyn FnMut(&'q Query, u16)) {
         visit(self, depth);

@@ -1,9 +1,7 @@
 //! Uncorrelated subqueries whose answers can choose the keys that a table is read by.
 
 use crate::catalog::Descriptor;
-use crate::ir::{
-    Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind, rewrite,
-};
+use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -71,12 +69,7 @@ fn is_key(query: &Query, column: &Expr, list: bool) -> bool {
 
 /// Whether a subquery reads nothing that changes from row to row, and no WITH query that others read.
 fn stands_alone(subquery: &Subquery, query: &Query, around: &[Vec<Cte>]) -> bool {
-    let mut alone = true;
-    let mut copy = subquery.query.clone();
-    let walked = rewrite::query(&mut copy, 0, &mut |e, depth| {
-        alone &= !matches!(&e.kind, ExprKind::Column(c) if c.levels_up > depth);
-        Ok(())
-    });
+    let mut alone = !subquery.query.is_correlated();
     subquery.query.for_each_query(0, &mut |inner, depth| {
         for entry in &inner.ranges {
             if let FromKind::Cte { levels_up, index } = entry.kind
@@ -89,7 +82,7 @@ fn stands_alone(subquery: &Subquery, query: &Query, around: &[Vec<Cte>]) -> bool
             alone &= !matches!(entry.kind, FromKind::WorkTable { .. });
         }
     });
-    alone && walked.is_ok() && around.iter().flatten().all(|cte| is_given(&cte.body))
+    alone && around.iter().flatten().all(|cte| is_given(&cte.body))
 }
 
 /// WITH queries of a statement with modifications: their rows are there already.

@@ -4,8 +4,9 @@
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
-use super::lower::Lowerer;
+use super::lower::{Lowerer, reads_outer_cte};
 use super::physical::Planned;
+use crate::catalog::CatalogSnapshot;
 use crate::ir::{Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind};
 use crate::plan::key_subquery::{comparison, fits, readers};
 use crate::plan::{conjuncts_of, in_list};
@@ -19,7 +20,7 @@ pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine:
     let mut around = vec![];
     let mut query = query;
     loop {
-        let places = places(query, &around);
+        let places = places(query, &around, &env.catalog);
         if !places.is_empty() {
             let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
             for place in places {
@@ -40,30 +41,30 @@ pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine:
 }
 
 /// Positions of the conjuncts whose subquery can run first and is worth it.
-fn places(query: &Query, around: &[Vec<Cte>]) -> Vec<usize> {
+fn places(query: &Query, around: &[Vec<Cte>], catalog: &CatalogSnapshot) -> Vec<usize> {
     let never = |e: &Expr| matches!(e.kind, ExprKind::Const(Datum::Bool(false) | Datum::Null));
     if query.filter.iter().flat_map(conjuncts_of).any(never) {
         return vec![];
     }
     let conjuncts = query.filter.iter().flat_map(conjuncts_of).enumerate();
     let is_chosen = |conjunct: &Expr| {
-        fits(conjunct, query, around).is_some_and(|(_, subquery, _)| can_run_first(&subquery.query, query))
+        fits(conjunct, query, around)
+            .is_some_and(|(_, subquery, _)| can_run_first(&subquery.query, query, catalog))
     };
     conjuncts.filter(|(_, conjunct)| is_chosen(conjunct)).map(|(at, _)| at).collect()
 }
 
 /// A subquery that runs first has its own run of the WITH queries that it reads, directly or through others. A volatile one
-/// must not run again for another reader.
-fn can_run_first(subquery: &Query, query: &Query) -> bool {
-    let mut reads_cte = false;
-    subquery.for_each_query(0, &mut |inner, _| {
-        reads_cte |= inner.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Cte { .. }));
-    });
-    let is_pinned =
-        |cte: &Cte| matches!(&cte.body, CteBody::Query(body) if !body.properties(None).allows(Rewrite::Move));
-    !reads_cte
-        || !query.ctes.iter().any(is_pinned)
-        || (0..query.ctes.len() as u32).all(|index| readers(query, index) <= 1)
+/// must not run again for another reader. Nor may the subquery read a setting before a WITH query has changed it.
+fn can_run_first(subquery: &Query, query: &Query, catalog: &CatalogSnapshot) -> bool {
+    let reads_cte = reads_outer_cte(subquery);
+    let may_repeat = reads_cte && (0..query.ctes.len() as u32).any(|index| readers(query, index) > 1);
+    let is_early = !reads_cte && subquery.properties(Some(catalog)).reads_settings;
+    query.ctes.iter().all(|cte| {
+        let CteBody::Query(body) = &cte.body else { return true };
+        let body = body.properties(Some(catalog));
+        body.allows(Rewrite::Move) || !(may_repeat || (is_early && body.changes_settings))
+    })
 }
 
 /// The conjunct with its subquery's answer.

@@ -36,6 +36,7 @@ mod unnest;
 mod virtual_table;
 mod window;
 
+pub(super) use cte::reads_outer_cte;
 pub(super) use effort::Effort;
 
 use super::env::QueryEnv;

@@ -5,7 +5,9 @@ use super::{Place, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, rewrite};
+use crate::ir::{
+    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SubqueryKind, rewrite,
+};
 use crate::plan::carried_to;
 use crate::plan::nested::all_of;
 
@@ -21,7 +23,7 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
             continue;
         }
         let mut predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
-        if properties.locks_rows {
+        if !properties.allows(Rewrite::Prefetch) {
             query.from.iter().for_each(|item| join_predicates(item, &mut predicates));
             let implied = carried_to(range, &predicates);
             copy(predicates.into_iter().chain(&implied), range, inner, catalog)?;
@@ -54,12 +56,17 @@ fn copy<'e>(
     inner: &mut Query,
     catalog: &CatalogSnapshot,
 ) -> Result<()> {
-    let takes_any = inner.properties(None).allows(Rewrite::PushPredicate);
+    let properties = inner.properties(Some(catalog));
+    let takes_any = properties.allows(Rewrite::PushPredicate);
     let leaks = |e: &Expr| !e.is_leakproof() && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
     let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
     for predicate in predicates.filter(|e| e.properties(Some(catalog)).allows(Rewrite::Move)) {
         let Some(copy) = inside(predicate, range, inner, catalog)? else { continue };
-        let is_safe = takes_any || !(runs_statements(&copy) || rewrite::any(&copy, &leaks));
+        let is_safe = match takes_any {
+            // The original is evaluated too, after the select list.
+            true => copy.properties(Some(catalog)).within(properties).allows(Rewrite::Move),
+            false => !runs_statements(&copy) && !rewrite::any(&copy, &leaks),
+        };
         if is_safe && !all.iter().any(|known| same_expr(known, &copy)) {
             all.push(copy);
         }
@@ -91,11 +98,14 @@ fn move_side_effects(
     Ok(all_of(kept))
 }
 
-/// Whether a node reads anything but a column of `range`.
+/// Whether a node depends on other rows than that of `range`.
 fn is_foreign(e: &Expr, range: FromIndex) -> bool {
     match &e.kind {
         ExprKind::Column(c) => c.levels_up > 0 || c.range != range || c.column <= 0,
-        kind => matches!(kind, ExprKind::Subquery(_)),
+        ExprKind::Subquery(subquery) => {
+            matches!(subquery.kind, SubqueryKind::Quantified { .. }) || subquery.query.is_correlated()
+        }
+        _ => false,
     }
 }
 
@@ -110,6 +120,7 @@ fn inside(
         return Ok(None);
     }
     let (mut copy, mut can_move) = (predicate.clone(), true);
+    rewrite::sink(&mut copy, 1)?;
     rewrite::replace(&mut copy, &mut |e| {
         let ExprKind::Column(c) = &e.kind else { return Ok(None) };
         let output = inner.targets.get(c.column as usize - 1).map(|target| &target.expr);

@@ -149,7 +149,7 @@ fn count_readers(query: &Query, depth: u16, wanted: u32) -> usize {
 }
 
 /// Whether a query reads a WITH query that is defined outside of it.
-pub(super) fn reads_outer_cte(body: &Query) -> bool {
+pub(in crate::exec::batch) fn reads_outer_cte(body: &Query) -> bool {
     let mut reads_ctes = false;
     body.for_each_query(0, &mut |query, depth| {
             reads_ctes |= query.ranges.iter().any(|entry| {

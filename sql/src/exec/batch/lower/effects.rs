@@ -36,7 +36,15 @@ impl Lowerer {
 
     /// Adds the values of the pinned ones of `exprs` to the rows; columns stand in their places.
     pub(super) fn pinned_values(&self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
-        let pinned: Vec<&mut Expr> = exprs.iter_mut().filter(|e| self.is_pinned(e)).collect();
+        // Beside a change of settings, all that depends on one keeps its turn.
+        let change = exprs
+            .iter()
+            .filter(|e| self.is_pinned(e))
+            .map(|e| self.properties(e))
+            .find(|e| e.changes_settings);
+        let depends =
+            |e: &Expr| change.is_some_and(|change| !self.properties(e).before(change).allows(Rewrite::Move));
+        let pinned: Vec<&mut Expr> = exprs.iter_mut().filter(|e| self.is_pinned(e) || depends(e)).collect();
         if pinned.is_empty() { Ok(rel) } else { self.row_program(rel, vec![], pinned) }
     }
 

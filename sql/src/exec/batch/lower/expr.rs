@@ -7,7 +7,7 @@ use crate::exec::batch::key::key_expr;
 use crate::exec::batch::scalar::row_function;
 use crate::exec::batch::vector::{self, Failure};
 use crate::expr::compile;
-use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Rewrite, rewrite};
+use crate::ir::{CastKind, ColumnRef, Expr, ExprKind, Properties, Rewrite, rewrite};
 use crate::plan::order::{KeyClass, group_class, key_class};
 use crate::registry::{OperatorRow, Registry};
 use crate::types::datetime::MICROS_PER_DAY;
@@ -104,6 +104,10 @@ impl Lowerer {
     ) -> Result<Option<DfExpr>> {
         let Some(vector) = vector::find(function) else { return Ok(None) };
         if args.iter().any(|arg| vector.depends_on(arg.ty.collation)) {
+            return Ok(None);
+        }
+        // A vectorized kernel has the settings that the statement began with.
+        if !Properties::of_function(function, None).before(self.statement).allows(Rewrite::Move) {
             return Ok(None);
         }
         let fails = allowed == Failure::Never && vector.failure == Failure::Possible;

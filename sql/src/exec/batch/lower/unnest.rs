@@ -69,7 +69,7 @@ impl Lowerer {
         if left.iter().any(|e| has_subquery(e) || is_volatile(e)) {
             return Ok(None);
         }
-        let mut cut = match self.reads_outer(&subquery.query)? {
+        let mut cut = match subquery.query.is_correlated() {
             false => Cut { query: subquery.query.clone(), ties: vec![] },
             true => match self.cut(&subquery.query)? {
                 Some(cut) => cut,
@@ -132,17 +132,7 @@ impl Lowerer {
         let deeper = ties.iter().any(|e| {
             rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Column(c) if c.levels_up > 1 || c.column <= 0))
         });
-        Ok((!deeper && !self.reads_outer(&query)?).then_some(Cut { query, ties }))
-    }
-
-    /// Whether a subquery reads columns of the query around it.
-    fn reads_outer(&self, query: &Query) -> Result<bool> {
-        let mut reads = false;
-        rewrite::query(&mut query.clone(), 0, &mut |e, depth| {
-            reads |= matches!(&e.kind, ExprKind::Column(c) if c.levels_up > depth);
-            Ok(())
-        })?;
-        Ok(reads)
+        Ok((!deeper && !query.is_correlated()).then_some(Cut { query, ties }))
     }
 
     fn semi_join(&mut self, rel: &Rel, cut: Cut, kept: bool) -> Result<Option<Rel>> {
