@@ -4,7 +4,7 @@ use super::binding::{require_usage, with_binder};
 use super::names::fold;
 use super::{change, respell, stored, temporary};
 use crate::bind::{Layer, Names, bind_stored, bind_unread};
-use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor, literal_key};
+use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
 use crate::parse::Statement;
@@ -132,9 +132,7 @@ pub(super) fn reads_temporary(cx: &ExecContext<'_>, query: &StoredQuery) -> bool
     let catalog = cx.txn.catalog().snapshot();
     let own = cx.info.temporary_schema(catalog);
     let schema = |relation: Oid| catalog.get(relation).and_then(|found| found.schema());
-    let in_literals = query.types.iter().filter(|(key, _)| key.starts_with(&literal_key(Oid::REGCLASS, "")));
-    let mut relations = query.relations.iter().map(|it| it.oid).chain(in_literals.map(|(_, oid)| *oid));
-    own.is_some() && relations.any(|relation| schema(relation) == own)
+    own.is_some() && query.relations.iter().any(|r| schema(r.oid) == own)
 }
 
 /// The columns that a query gives, under the names of a list that may be shorter.
