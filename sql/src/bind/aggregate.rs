@@ -1,10 +1,10 @@
 //! Aggregate calls, and GROUPING.
 
 use super::Binder;
-use super::coerce::place;
+use super::coerce::{place, without_base_cast};
 use super::resolve::Candidate;
 use super::scope::Clause;
-use super::walk::{any, children, same, walk_deep};
+use super::walk::{any, children, find_deep, own_column, same, walk_deep};
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{Aggregate, Expr, ExprKind, FromKind, Offset, SortKey, WindowCall};
 use crate::registry::{AggregateKind, ProcRow, Registry};
@@ -36,6 +36,7 @@ impl Binder<'_> {
             let message = "GROUPING must have fewer than 32 arguments";
             return Err(place(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, message), at));
         }
+        let args = args.iter().map(without_base_cast).cloned().collect();
         let call = Expr::new(ExprKind::Grouping(args), self.ty(Oid::INT4)).with_at(at);
         self.assign_to_level(call, "grouping operations")
     }
@@ -44,7 +45,7 @@ impl Binder<'_> {
     fn assign_to_level(&mut self, call: Expr, what: &str) -> Result<Expr> {
         let refuse = |message: String, at| Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
         let up = aggregate_level(&call).unwrap_or(0);
-        if let Some(inner) = children(&call).into_iter().find_map(|arg| self.find_aggregate(arg, up)) {
+        if let Some(inner) = children(&call).into_iter().find_map(|arg| find_aggregate(arg, up)) {
             return refuse("aggregate function calls cannot be nested".into(), inner.at);
         }
         if reads_cte_below(&call, up) {
@@ -62,19 +63,6 @@ impl Binder<'_> {
         level.has_aggregates = true;
         level.has_aggregates_in_subqueries |= up > 0;
         Ok(call)
-    }
-
-    /// An aggregate in `expr` that belongs to the query `up` levels out.
-    pub(super) fn find_aggregate<'e>(&self, expr: &'e Expr, up: u16) -> Option<&'e Expr> {
-        // An aggregate over the arguments of an inlined function only looks like the caller's.
-        let in_subqueries = self.levels.iter().rev().nth(up.into())?.has_aggregates_in_subqueries;
-        let mut found = None;
-        walk_deep(expr, &mut |e, depth| {
-            if (depth == 0 || in_subqueries) && aggregate_level(e) == Some(up + depth) {
-                found.get_or_insert(e);
-            }
-        });
-        found
     }
 
     pub(super) fn aggregate(
@@ -219,6 +207,21 @@ pub(super) fn aggregate_level(call: &Expr) -> Option<u16> {
         }
     });
     Some(level.unwrap_or(0))
+}
+
+/// An aggregate in `expr` that belongs to the query `up` levels out.
+pub(super) fn find_aggregate(expr: &Expr, up: u16) -> Option<&Expr> {
+    find_deep(expr, &|e, depth| aggregate_level(e) == Some(up + depth))
+}
+
+/// Whether a body has an aggregate that would belong to the caller's query if arguments replaced its parameters.
+pub(super) fn aggregates_only_parameters(body: &Expr) -> bool {
+    let is_one = |e: &Expr, _: u16| {
+        matches!(e.kind, ExprKind::Aggregate(_) | ExprKind::Grouping(_))
+            && own_column(e).is_none()
+            && find_deep(e, &|e, _| matches!(e.kind, ExprKind::Param(_))).is_some()
+    };
+    find_deep(body, &is_one).is_some()
 }
 
 /// Whether a call reads a WITH query that is out of reach `up` queries further out.

@@ -4,7 +4,7 @@
 mod split;
 
 use super::Binder;
-use super::aggregate::aggregate_level;
+use super::aggregate::{aggregate_level, find_aggregate};
 use super::coerce::place;
 use super::scope::Clause;
 use super::walk::{children, find, has_subquery, same, walk_deep};
@@ -120,7 +120,7 @@ impl Binder<'_> {
                 Some(expr) => expr,
                 None => self.input_key(Clause::GroupBy, key)?,
             };
-            if let Some(found) = self.find_aggregate(&expr, 0) {
+            if let Some(found) = find_aggregate(&expr, 0) {
                 let message = "aggregate functions are not allowed in GROUP BY";
                 return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), found.at));
             }
@@ -350,18 +350,25 @@ fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(C
 
 /// A column depends on the groups when they hold its table's whole primary key: that key's index.
 fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
-    let Some(FromKind::Table(table) | FromKind::Family(table)) =
-        query.ranges.get(column.range.0 as usize).map(|r| &r.kind)
-    else {
-        return None;
+    // Under row security a subquery stands for the table.
+    let (table, allowed) = match &query.ranges.get(column.range.0 as usize)?.kind {
+        FromKind::Subquery { query, .. } => (query.allowed_of()?, Some(query)),
+        other => (other.table()?, None),
     };
     let Descriptor::Table(table) = &**table else { return None };
+    let table_column = |number: i16| {
+        let Some(allowed) = allowed else { return Some(number) };
+        match allowed.targets.get(usize::try_from(number - 1).ok()?)?.expr.kind {
+            ExprKind::Column(c) => Some(c.column),
+            _ => None,
+        }
+    };
     let grouped = |number: i16| {
         (0_u32..).zip(&query.group_by).any(|(at, g)| {
             let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
             in_all_sets
                 && matches!(&g.kind, ExprKind::Column(c)
-                if c.levels_up == 0 && c.range == column.range && c.column == number)
+                if c.levels_up == 0 && c.range == column.range && table_column(c.column) == Some(number))
         })
     };
     (!table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n)))

@@ -190,6 +190,9 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
         let subquery = Subquery { id: SubqueryId::next(), kind: SubqueryKind::Scalar, query };
         Expr::new(ExprKind::Subquery(Box::new(subquery)), ty)
     };
+    if super::aggregate::aggregates_only_parameters(&body) {
+        return None;
+    }
     let mut uses = vec![usize::from(strict); args.len()];
     let replaced = rewrite::expr(&mut body, 0, &mut |e, inside| {
         if let ExprKind::Param(n) = e.kind

@@ -25,9 +25,14 @@ pub(super) fn find<'e>(expr: &'e Expr, test: &dyn Fn(&Expr) -> bool) -> Option<&
 
 /// A column of the expression's own query that it reads, in a subquery too.
 pub(super) fn own_column(expr: &Expr) -> Option<&Expr> {
+    find_deep(expr, &|e, depth| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth))
+}
+
+/// The first part that `walk_deep` visits and that answers `test`.
+pub(super) fn find_deep<'e>(expr: &'e Expr, test: &dyn Fn(&Expr, u16) -> bool) -> Option<&'e Expr> {
     let mut found = None;
     walk_deep(expr, &mut |e, depth| {
-        if matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth) {
+        if test(e, depth) {
             found.get_or_insert(e);
         }
     });
