@@ -89,6 +89,21 @@ impl Sequences {
         Ok(values)
     }
 
+    /// Makes sure that the next value is reserved. If it is not, about `expected` values are, with one write.
+    pub(crate) async fn reserve_ahead(
+        &self,
+        db: &Arc<TxnDb>,
+        sequence: &SequenceDescriptor,
+        expected: i64,
+    ) -> Result<()> {
+        let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
+        let mut cached = cached.lock().await;
+        if cached.left == 0 {
+            (cached.next, cached.left) = Box::pin(self.reserve(db, sequence, expected)).await?;
+        }
+        Ok(())
+    }
+
     /// `setval`: the cached rest is dropped.
     pub async fn set(
         &self,

@@ -2,7 +2,7 @@
 
 use super::requests::SessionRequests;
 use crate::cancel::CancelToken;
-use crate::catalog::CatalogSnapshot;
+use crate::catalog::{CatalogSnapshot, sequence_of};
 use crate::exec::access::{sequence, shown_writer};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
@@ -14,6 +14,9 @@ use parking_lot::RwLock;
 use std::fmt;
 use std::sync::Arc;
 use txn::ReadView;
+
+/// Values of a sequence that a query reserves at once; a restart skips those that were not used.
+const MAX_RESERVED_VALUES: i64 = 8192;
 
 /// One execution of a query, or of a subquery inside it. A subquery's parameters are those of the
 /// query around it, then the values of the outer columns that it reads: they change between its runs.
@@ -83,13 +86,26 @@ impl QueryEnv {
         *self.params.write() = params;
     }
 
-    /// Fetches the value for one call of `nextval`.
-    pub(super) async fn fetch_sequence(&self, oid: Oid) -> Result<()> {
+    /// Fetches the value for one call of `nextval`. The more `earlier_calls` the sequence has had, the more values are reserved
+    /// at once: each reservation is a commit.
+    pub(super) async fn fetch_sequence(&self, oid: Oid, earlier_calls: i64) -> Result<()> {
         if !self.session.writable {
             return Err(sequence::read_only("nextval"));
         }
-        let missing = usize::from(self.info.sequences.fetched(oid) == 0);
-        sequence::fetch(&self.session.node, &self.info, &self.catalog, oid, missing).await
+        if self.info.sequences.fetched(oid) > 0 {
+            return Ok(());
+        }
+        let node = &self.session.node;
+        if earlier_calls > 0 {
+            node.sequences
+                .reserve_ahead(
+                    &node.db,
+                    sequence_of(&self.catalog, oid)?,
+                    earlier_calls.min(MAX_RESERVED_VALUES),
+                )
+                .await?;
+        }
+        sequence::fetch(node, &self.info, &self.catalog, oid, 1).await
     }
 
     pub(super) fn eval<'a>(&'a self, params: &'a [Datum]) -> EvalContext<'a> {

@@ -11,11 +11,12 @@ use super::unary::{Recipe, Work, take};
 use crate::expr::Compiled;
 use crate::resources::error::from_df;
 use crate::types::Datum;
-use crate::{Result, SqlError};
+use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use futures::StreamExt;
+use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
 /// Steps over slots, which are null when a row begins.
@@ -76,6 +77,8 @@ struct RowState {
     runners: Vec<Runner>,
     /// Copies of one subquery run once for a row.
     results: Vec<Option<Datum>>,
+    /// Calls of `nextval` so far, by sequence.
+    sequence_calls: FxHashMap<Oid, i64>,
 }
 
 impl ProgramRun {
@@ -90,6 +93,7 @@ impl ProgramRun {
             slots: vec![Datum::Null; program.slots],
             runners: recipe.runners(context),
             results: vec![None; program.subplans.len()],
+            sequence_calls: FxHashMap::default(),
         };
         let batch = RecordBatch::new_empty(input.schema());
         ProgramRun { input, recipe: recipe.clone(), schema, batch, at: 0, error: None, row }
@@ -162,7 +166,9 @@ impl RowState {
                 }
                 Step::FetchSequence(slot) => {
                     if let Datum::Oid(sequence) = self.slots[*slot] {
-                        env.fetch_sequence(sequence).await?;
+                        let calls = self.sequence_calls.entry(sequence).or_default();
+                        env.fetch_sequence(sequence, *calls).await?;
+                        *calls += 1;
                     }
                 }
                 Step::Settle => env.session.ask(|answer| Request::Settle { answer }).await?,
