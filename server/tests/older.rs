@@ -1,6 +1,7 @@
 //! Data directories of earlier builds, kept in `older/` with what those builds answered (`make.sh` tells how). This one
 //! opens them whole and answers the same. So it does with their backups (`make-backup.sh`).
 
+mod bindings;
 mod gin;
 pub(crate) mod partitions;
 mod sagas;

@@ -246,3 +246,19 @@ async fn an_index_over_an_enum_that_no_column_has_follows_its_labels() {
     assert_eq!(db.rows(&format!("set enable_seqscan = off; select s from t where {key} = 'a'")).await, "a");
     site.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expressions_are_bound_to_the_objects_of_today() {
+    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    db.run(
+        "create type span as (gone int, low int, high int); alter type span drop attribute gone; create sequence s;
+         create table t (v span, low int generated always as ((v).low) stored, code text default 'A' || nextval('s'))",
+    )
+    .await;
+    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run("drop table t; drop type span; drop sequence s").await;
+    db.run("create type span as (low int, high int); create sequence s start 7").await;
+    db.run(&format!("restore table t from {shelf}")).await;
+    assert_eq!(db.rows("insert into t values ('(1,2)') returning low, code").await, "1|A7");
+    site.stop().await;
+}

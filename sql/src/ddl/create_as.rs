@@ -30,7 +30,8 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
     if matches!(create.query.body, crate::parse::Body::Session(_)) {
         return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
     }
-    let (query, stored) = view::bound(cx, &create.query)?;
+    let (query, stored) =
+        if create.with_data { view::bound(cx, &create.query)? } else { view::unread(cx, &create.query)? };
     if create.materialized && view::reads_temporary(cx, &stored) {
         let message = "materialized views must not use temporary tables or views";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));

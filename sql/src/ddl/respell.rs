@@ -63,7 +63,13 @@ impl Edits {
 pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
     let catalog = cx.txn.catalog().snapshot();
     let found = mentions(catalog, cx.info, &cx.info.search_path, &text, kind);
-    let types = found.types.iter().filter_map(|(place, ty)| Some((place.clone(), kept_name(catalog, *ty)?)));
+    // A text that has bindings is a copy, whose old names may be the new ones of other types.
+    let is_new = Bindings::of(&text).is_empty();
+    let types = found
+        .types
+        .iter()
+        .filter(|_| is_new)
+        .filter_map(|(place, ty)| Some((place.clone(), kept_name(catalog, *ty)?)));
     let edits = Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types));
     edits.apply(&mut text);
     let found = match edits.0.is_empty() {

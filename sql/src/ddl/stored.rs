@@ -2,11 +2,14 @@
 //! conditions of triggers. Their column names follow a renaming, and their other names have bindings (`catalog::bindings`).
 
 use super::binding::{Place, bind_default, check_place, with_binder};
-use super::respell::with_fixed_meaning;
+use super::respell::{attach, with_fixed_meaning};
+use super::{change, index};
 use crate::bind::{
     Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, kept_mentions, mentions,
 };
-use crate::catalog::{Bindings, CatalogSnapshot, NEXTVAL, StoredRelation, TableDescriptor, kept_function};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, kept_function,
+};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
@@ -277,6 +280,23 @@ pub(super) fn default_text(
         }
         None => Ok(Some(text)),
     }
+}
+
+/// Binds the literals in which the columns of a new table name that table or its sequences: those exist only now.
+pub(super) async fn bind_own_names(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
+    let old = index::current(cx, table)?;
+    let (mut new, mut changed) = (old.clone(), false);
+    for column in &mut new.columns {
+        let kind = TextKind::Value(Some(&old), Some(column.ty));
+        for text in
+            column.default.iter_mut().chain(&mut column.generated).filter(|text| text.contains(&old.name))
+        {
+            let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, text, kind);
+            changed |= found.bindings != Bindings::of(text);
+            attach(found.bindings, text);
+        }
+    }
+    if changed { change::replace(cx, Descriptor::Table(new)).await } else { Ok(()) }
 }
 
 /// The argument of `nextval` when an expression is nothing else, under implicit casts.

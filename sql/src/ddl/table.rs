@@ -31,6 +31,7 @@ pub(super) async fn create(create: &CreateTable, cx: &mut ExecContext<'_>) -> Re
     for sequence in sequences {
         change::create(cx, Descriptor::Sequence(sequence)).await?;
     }
+    super::stored::bind_own_names(cx, oid).await?;
     // The key may name the table's own row type.
     if let Some(by) = &create.partition_by {
         let mut table = index::current(cx, oid)?;

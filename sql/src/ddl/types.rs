@@ -355,7 +355,9 @@ async fn check_rows(
         _ => None,
     });
     for table in tables.collect::<Vec<_>>() {
-        let of_domain = |column: &&Column| column.ty.oid == ty;
+        let base = |of: &Oid| Some(cx.txn.catalog().snapshot().domain(*of)?.base.oid);
+        let of_domain =
+            |column: &&Column| std::iter::successors(Some(column.ty.oid), base).any(|it| it == ty);
         let columns: Vec<Column> = table.live_columns().filter(of_domain).cloned().collect();
         if columns.is_empty() {
             continue;

@@ -16,7 +16,7 @@ use sqlparser::ast::{Expr, Ident};
 
 pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Result<()> {
     check_options(&create.options)?;
-    let (query, stored) = kept(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, &create.query))?)?;
+    let (query, stored) = unread(cx, &create.query)?;
     refuse_unchecked(&create.options, &query)?;
     let mut columns =
         columns(cx, &query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
@@ -120,6 +120,11 @@ pub(super) async fn set_default(
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
     kept(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
+}
+
+/// The same for a query that does not run now.
+pub(super) fn unread(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
+    kept(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
 }
 
 fn kept(cx: &ExecContext<'_>, (query, mut stored): (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {

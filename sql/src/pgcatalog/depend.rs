@@ -187,6 +187,8 @@ fn of_expressions(cx: &CatalogCx<'_>, descriptor: &Descriptor, rows: &mut Vec<Ro
         let bindings = Bindings::of(text);
         let called = functions_kept(text).map(|function| (PG_PROC, function, 0));
         let all = called.chain(bound_to(cx, &bindings.objects, &bindings.row_types));
+        // pg_dump cannot order a table after its own row type.
+        let all = all.filter(|(_, needed, _)| cx.catalog.defining_object(*needed) != object);
         needs.extend(all.map(|needed| ((class, object, 0), needed)));
     });
     rows.extend(needs.into_iter().map(|(own, needed)| row(own, needed, 'n')));

@@ -236,7 +236,10 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             triggers: has_triggers(catalog, t),
             secured: (t.row_security.enabled, t.row_security.forced),
             acl: privilege::acl(names, t.acl.as_ref()),
-            options: options(&t.options),
+            // PostgreSQL has the others in the row of the TOAST table, and refuses a dump that lists them here.
+            options: options(&Vec::from_iter(
+                t.options.iter().filter(|(name, _)| !name.starts_with("toast.")).cloned(),
+            )),
             ..plain(t.oid, &t.name, t.schema)
         },
         Descriptor::Index(i) => Class {
