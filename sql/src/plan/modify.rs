@@ -64,6 +64,8 @@ pub struct ModifyPlan {
     pub action: ModifyAction,
     /// The part of WHERE that has side effects, over a found row.
     pub filter: Option<RowExprs>,
+    /// Whether an expression has side effects.
+    pub has_side_effects: bool,
     /// Whether an expression calls a volatile function that runs statements.
     pub calls_functions: bool,
     /// Positions of NOT NULL columns.
@@ -129,6 +131,11 @@ impl ModifyPlan {
     /// Whether an UPDATE gives a value to one of the columns.
     pub fn sets_any(&self, columns: &[i16]) -> bool {
         columns.iter().any(|number| self.action.sets(*number as usize - 1))
+    }
+
+    /// How many rows to ask of its query at once: side effects that are left in the query must not run ahead.
+    pub fn fetch_size(&self) -> Option<u64> {
+        self.has_side_effects.then_some(1)
     }
 
     /// Whether triggers or functions may run statements between two of its rows.
@@ -306,7 +313,10 @@ pub(crate) fn plan_modify(
     let mut rest = modify.clone();
     let filter = effects::take_filter(&mut rest.query, catalog);
     let (plan, columns) = plan_filtered(cx, &rest, filter, around)?;
-    Ok((ModifyPlan { calls_functions: effect == Effect::Statements, ..plan }, columns))
+    Ok((
+        ModifyPlan { has_side_effects: true, calls_functions: effect == Effect::Statements, ..plan },
+        columns,
+    ))
 }
 
 /// Plans a modification whose rows also have to pass `filter`, each in its turn.
@@ -425,6 +435,7 @@ impl RowCompiler<'_> {
             generated,
             generated_from,
             filter: None,
+            has_side_effects: false,
             calls_functions: false,
             references,
             referenced_by,

@@ -11,9 +11,10 @@ use super::prepare::PlanContext;
 use crate::Result;
 use crate::ir::{
     Bound, ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
-    Modify, OutputColumn, Query, Target,
+    Modify, OutputColumn, Query, Rewrite, Target,
 };
 use crate::plan::BatchPlan;
+use std::collections::BTreeSet;
 
 /// The parts in their order, the statement itself among them.
 #[derive(Debug)]
@@ -51,8 +52,12 @@ pub(super) fn plan_parts(
     }
     let calls_functions = Effect::of_query(query, &cx.catalog) == Effect::Statements;
     let ctes = query.ctes.clone();
-    let handed: Vec<Cte> = (0..).zip(&ctes).map(|(index, cte)| given(cte, index)).collect();
-    let mut order = PartOrder { cx, ctes: &ctes, handed: &handed, parts: vec![] };
+    let has_changes = ctes.iter().any(modifies);
+    let is_part: Vec<bool> = ctes.iter().map(|cte| has_changes || runs_once(cx, cte)).collect();
+    let as_read = |(at, cte): (usize, &Cte)| if is_part[at] { given(cte, at as u32) } else { cte.clone() };
+    let handed: Vec<Cte> = ctes.iter().enumerate().map(as_read).collect();
+    let mut order =
+        PartOrder { cx, ctes: &ctes, handed: &handed, is_part, visited: BTreeSet::new(), parts: vec![] };
     let mut read = vec![];
     let (kind, columns) = match bound {
         Bound::Query(query) => {
@@ -85,6 +90,9 @@ struct PartOrder<'a> {
     ctes: &'a [Cte],
     /// The same as their readers see them.
     handed: &'a [Cte],
+    /// Whether each is computed whole and handed over. The others stay in the queries that read them.
+    is_part: Vec<bool>,
+    visited: BTreeSet<u32>,
     parts: Vec<Part>,
 }
 
@@ -104,7 +112,7 @@ impl PartOrder<'_> {
     }
 
     fn add_cte(&mut self, index: u32) -> Result<()> {
-        if self.parts.iter().any(|part| part.index == Some(index)) {
+        if !self.visited.insert(index) {
             return Ok(());
         }
         let (cte, before, mut read) = (&self.ctes[index as usize], &self.handed[..index as usize], vec![]);
@@ -121,6 +129,9 @@ impl PartOrder<'_> {
                 PlanKind::Batch(Box::new(BatchPlan::new(all_of(before, cte.clone()))))
             }
         };
+        if !self.is_part[index as usize] {
+            return read.into_iter().try_for_each(|index| self.add_cte(index));
+        }
         self.add(Part { index: Some(index), name: Some(cte.name.clone()), kind, begins: vec![], piped }, read)
     }
 }
@@ -163,13 +174,15 @@ fn ctes_read(query: &Query, depth: u16) -> impl Iterator<Item = u32> {
     })
 }
 
+fn runs_once(cx: &PlanContext, cte: &Cte) -> bool {
+    !matches!(&cte.body, CteBody::Query(query) if query.properties(Some(&cx.catalog)).allows(Rewrite::Move))
+}
+
 /// Whether a volatile WITH query has to be a part in order to run only once: the subqueries of SET, RETURNING and the
 /// like may be queries of their own.
 fn repeats_volatile(cx: &PlanContext, modify: &Modify) -> bool {
-    let is_volatile = |cte: &Cte| match &cte.body {
-        CteBody::Query(query) => Effect::of_query(query, &cx.catalog) > Effect::None,
-        CteBody::Modify(_) => true,
-    };
+    let is_volatile =
+        |cte: &Cte| matches!(&cte.body, CteBody::Query(it) if it.properties(Some(&cx.catalog)).is_volatile);
     if !modify.query.ctes.iter().any(is_volatile) {
         return false;
     }

@@ -87,11 +87,12 @@ pub(super) async fn parent_exists(
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
     if !reference.is_routed() {
-        return lock_referenced(reference.referenced(), reference.key.referenced_index, key, cx).await;
+        return lock_referenced(reference, reference.referenced(), reference.key.referenced_index, key, cx)
+            .await;
     }
     let Some(leaf) = Box::pin(enter_referenced(reference, key, cx)).await? else { return Ok(false) };
     let index = index_in(&leaf, reference, cx.txn.catalog().snapshot())?;
-    Box::pin(lock_referenced(leaf.side(), index, key, cx)).await
+    Box::pin(lock_referenced(reference, leaf.side(), index, key, cx)).await
 }
 
 /// A partition's part of the unique index that a key relies on.
@@ -115,6 +116,7 @@ pub(super) async fn is_in_partition(
 
 /// Locks the row that has a key, by the primary key or through a unique index; whether there is one.
 async fn lock_referenced(
+    reference: &ForeignKeyPlan,
     side: Side<'_>,
     index: Oid,
     key: &[&Datum],
@@ -136,7 +138,8 @@ async fn lock_referenced(
             if is_entry {
                 txn.require(found_by.clone(), changed);
             }
-            if changed <= snapshot || !txn.isolation().keeps_snapshot() {
+            // As in PostgreSQL, the newest rows of a partitioned table count at every level.
+            if changed <= snapshot || reference.is_routed() || !txn.isolation().keeps_snapshot() {
                 return Ok(true);
             }
             return Ok(Box::pin(lookup(&cx.node.db.view(snapshot), &found_by)).await?.is_some());

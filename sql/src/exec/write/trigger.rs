@@ -121,7 +121,7 @@ impl Change<'_, '_> {
     }
 
     /// Whether `UPDATE OF` a column of the table in hand fires. A generated column is updated with the columns that it
-    /// reads, and always if a BEFORE trigger could change those.
+    /// reads, and as in PostgreSQL always by MERGE or if a BEFORE trigger could change those.
     fn updates(&self, column: usize) -> bool {
         let modify = self.modify;
         let may_change_row =
@@ -130,6 +130,7 @@ impl Change<'_, '_> {
         self.sets_any(&[column])
             || generated.is_some_and(|at| {
                 self.sets_any(&modify.generated_from[at])
+                    || matches!(self.statement.action, ModifyAction::Merge { .. })
                     || modify.codec.table.triggers.iter().any(may_change_row)
             })
     }

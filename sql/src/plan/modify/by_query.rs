@@ -5,7 +5,7 @@
 //! their expressions it is a column of range 0 whose number is above the table's.
 
 use super::RowCompiler;
-use super::effects::has_side_effects;
+use super::effects::{Effect, has_side_effects, has_subquery};
 use super::steps::RowSteps;
 use crate::bind::conjuncts_of;
 use crate::catalog::Descriptor;
@@ -308,7 +308,15 @@ impl RowCompiler<'_> {
 
     /// The same for RETURNING, whose subqueries wait for the last row unless it has side effects.
     pub(super) fn returning(&self, exprs: Vec<Expr>, elsewhere: &[Expr]) -> Result<RowExprs> {
-        if exprs.iter().all(is_scalar) || exprs.iter().any(|e| has_side_effects(e, &self.cx.catalog)) {
+        // A stable function may read a setting that the next row changes.
+        let follows_effects = || {
+            !exprs.iter().any(has_subquery)
+                && Effect::of_modify(self.modify, &self.cx.catalog) >= Effect::Session
+        };
+        if exprs.iter().all(is_scalar)
+            || follows_effects()
+            || exprs.iter().any(|e| has_side_effects(e, &self.cx.catalog))
+        {
             return self.row_exprs(exprs);
         }
         let mut columns = self.modify.query.ranges[0].columns.clone();

@@ -4,9 +4,9 @@ use super::by_query::{Elsewhere, columns_of};
 use crate::bind::body::{leaves_trace, needs_session};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{Expr, ExprKind, Modify, Query, Subquery, SubqueryKind, rewrite};
+use crate::ir::{Expr, ExprKind, Modify, Properties, Query, Rewrite, Subquery, SubqueryKind, rewrite};
 use crate::plan::nested::all_of;
-use crate::registry::{Registry, Volatility};
+use crate::registry::Registry;
 use crate::{Oid, Result};
 
 /// What an evaluation may do besides computing a value. Each level includes those before it.
@@ -29,16 +29,11 @@ impl Effect {
         let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = expr.kind else {
             return Effect::None;
         };
-        if let Some(row) = Registry::get().proc(function) {
-            return match row.volatility == Volatility::Volatile {
-                true if function.runs_statements() => Effect::Statements,
-                true if leaves_trace(row) => Effect::Session,
-                true => Effect::Varies,
-                false => Effect::None,
-            };
-        }
-        if catalog.function(function).is_some_and(|own| own.volatility != 'v') {
+        if Properties::of_function(function, Some(catalog)).allows(Rewrite::Move) {
             return Effect::None;
+        }
+        if let Some(row) = Registry::get().proc(function).filter(|_| !function.runs_statements()) {
+            return if leaves_trace(row) { Effect::Session } else { Effect::Varies };
         }
         let call = Expr::new(ExprKind::Call { function, operator: Oid::NONE, args: vec![] }, expr.ty);
         if needs_session(catalog, &call) { Effect::Statements } else { Effect::Function }

@@ -1,5 +1,5 @@
-//! INSERT ... SELECT with side effects. A query runs ahead of the rows that are written, so the side effects of its select
-//! list and WHERE are taken out of it, and evaluated for each row just before it is inserted.
+//! INSERT ... SELECT with side effects. Those of the select list and WHERE are taken out of the query, which can then run in
+//! batches, and are evaluated for each row just before it is inserted.
 
 use super::RowExprs;
 use super::by_query::{Elsewhere, TARGET};
@@ -54,7 +54,7 @@ pub(super) fn split(
         over_inputs(expr, &query, &mut inputs)?;
     }
     // Outside of the query a subquery would lack its groups and its WITH queries.
-    if exprs.iter().any(has_subquery) && (is_grouped(&query) || !query.ctes.is_empty()) {
+    if exprs.iter().any(has_subquery) && (query.is_grouped() || !query.ctes.is_empty()) {
         return Ok(None);
     }
     if inputs.columns.is_empty() {
@@ -115,14 +115,10 @@ fn keys(query: &Query) -> impl Iterator<Item = &Expr> {
     query.group_by.iter().chain(query.order_by.iter().map(|key| key.value()))
 }
 
-fn is_grouped(query: &Query) -> bool {
-    query.aggregated || !query.group_by.is_empty() || query.grouping_sets.is_some() || query.having.is_some()
-}
-
 /// Whether each row of at most one range that meets WHERE becomes one row of the result, at once.
 fn passes_rows_on(query: &Query) -> bool {
     matches!(query.from[..], [] | [FromItem::Range(TARGET)])
-        && !is_grouped(query)
+        && !query.is_grouped()
         && query.order_by.is_empty()
         && query.limit.is_none()
         && query.locking.is_empty()

@@ -57,12 +57,12 @@ impl Change<'_, '_> {
                 }
             }
             InsertRows::Batch(query) => {
-                let mut state = BatchState::over(self.given.clone());
+                let (mut state, fetch) = (BatchState::over(self.given.clone()), self.statement.fetch_size());
                 loop {
                     let mut batch = Collected::default();
                     let params = self.eval.params;
                     let run =
-                        relational::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
+                        relational::run(&mut state, self.plan, query, params, self.cx, fetch, &mut batch);
                     let progress = Box::pin(run).await?;
                     Box::pin(self.insert_batch(batch, stages, columns, on_conflict)).await?;
                     if matches!(progress, Progress::Done(_)) {
@@ -86,7 +86,7 @@ impl Change<'_, '_> {
             self.insert_staged(row, stages, columns, on_conflict).await?;
         }
         // A function would not see rows that are only gathered.
-        if self.statement.calls_functions && !stages.is_empty() {
+        if self.statement.calls_functions {
             return Ok(());
         }
         self.go_on_in_bulk(on_conflict).await

@@ -3,7 +3,7 @@
 
 use super::Change;
 use crate::cancel::CancelToken;
-use crate::exec::access::sequence::fetch_for_row;
+use crate::exec::access::sequence::{fetch_for_row, store_set};
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{CallContext, Compiled, EvalContext, UserFunctions};
 use crate::kernels::set::Rows as Values;
@@ -54,6 +54,7 @@ impl Change<'_, '_> {
         self.cx.take_notices();
         let Some(Call { function, types, args }) = pending.call.into_inner() else {
             self.cx.info.settle().await?;
+            store_set(self.cx).await?;
             return value;
         };
         let mut values = self.cx.runner.call_function(function, &types, args, self.cx).await?;

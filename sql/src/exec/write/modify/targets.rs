@@ -183,8 +183,8 @@ impl Change<'_, '_> {
         ended: &mut bool,
     ) -> Result<Batch> {
         let mut batch = Collected::default();
-        let params = self.eval.params;
-        let run = relational::run(state, self.plan, &query.rows, params, self.cx, None, &mut batch);
+        let (params, fetch) = (self.eval.params, self.statement.fetch_size());
+        let run = relational::run(state, self.plan, &query.rows, params, self.cx, fetch, &mut batch);
         *ended = matches!(Box::pin(run).await?, Progress::Done(_));
         let mut found = Vec::with_capacity(batch.rows.len());
         for row in batch.rows {
