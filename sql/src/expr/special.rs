@@ -140,6 +140,9 @@ pub(super) fn subscript(array: &Datum, indexes: &[Datum]) -> Result<Datum> {
 /// `array[lo:hi]…`: omitted bounds are the array's own; nothing left gives an empty array.
 pub(super) fn slice(array: &Datum, bounds: &[(Option<Datum>, Option<Datum>)]) -> Result<Datum> {
     let Datum::Array(array) = array else { return Ok(Datum::Null) };
+    if bounds.iter().flat_map(|(lo, hi)| lo.iter().chain(hi)).any(Datum::is_null) {
+        return Ok(Datum::Null);
+    }
     let empty = || Ok(Datum::array(array.element, vec![]));
     if bounds.len() > array.dims.len() {
         return empty();

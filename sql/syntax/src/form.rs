@@ -161,7 +161,8 @@ impl Form<'_> {
                 // `ORDER BY (a)[1]`.
                 let is_clause = word == "by" && matches!(before, "order" | "group" | "partition");
                 let is_name = !word.is_empty() && keywords::class(word) != Some(KeywordClass::Reserved);
-                is_name && !is_type && !is_clause
+                let is_operator = matches!(word, "between" | "like" | "ilike" | "escape" | "zone");
+                is_name && !is_type && !is_clause && !is_operator
             }
             _ => false,
         };
