@@ -262,7 +262,7 @@ pub(super) async fn exclude_gently(
         let wait = WaitPolicy::Wait { timeout: Some(TURN) };
         match cx.txn.write(cx.node, "ALTER TABLE")?.lock_table(object, mode, wait).await {
             Err(txn::Error::LockTimeout { .. })
-                if cx.info.lock_timeout.is_none_or(|limit| began.elapsed() < limit) =>
+                if cx.info.lock_timeout().is_none_or(|limit| began.elapsed() < limit) =>
             {
                 tokio::time::sleep(TURN).await;
             }
@@ -284,7 +284,7 @@ pub(super) fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) ->
 pub(super) async fn lock_sequence(cx: &mut ExecContext<'_>, of: &SequenceDescriptor) -> Result<()> {
     cx.info
         .locks
-        .lock_sequence(sequence::lock_object(of), sequence::ALTER_MODE, cx.info.lock_timeout)
+        .lock_sequence(sequence::lock_object(of), sequence::ALTER_MODE, cx.info.lock_timeout())
         .await?;
     lock_object(cx, &Key::from(descriptor_key(of.database, of.oid))).await
 }
@@ -296,7 +296,7 @@ pub(super) async fn lock_table(
     mode: TableMode,
 ) -> Result<()> {
     cx.txn.catalog().snapshot().refuse_unmigrated(table)?;
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let txn = cx.txn.write(cx.node, "ALTER TABLE")?;
     txn.lock_table(object, mode, wait).await.map_err(txn_error)?;
@@ -325,7 +325,7 @@ async fn require_seen(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
 }
 
 async fn lock(cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let txn = cx.txn.write(cx.node, "DDL")?;
     txn.lock(std::slice::from_ref(key), mode, wait).await.map_err(txn_error)?;
     Ok(())

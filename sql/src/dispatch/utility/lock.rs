@@ -15,7 +15,7 @@ use txn::{LockObject, TableMode, WaitPolicy};
 /// `sees_newest`. The privilege on a table is that on all below it.
 pub(crate) async fn lock_tables(lock: &LockTable, sees_newest: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let wait =
-        if lock.nowait { WaitPolicy::NoWait } else { WaitPolicy::Wait { timeout: cx.info.lock_timeout } };
+        if lock.nowait { WaitPolicy::NoWait } else { WaitPolicy::Wait { timeout: cx.info.lock_timeout() } };
     for (name, only) in &lock.tables {
         let mut locked = FxHashSet::default();
         // While a table is waited for, its name may go to another, and it may get children.

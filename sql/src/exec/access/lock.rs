@@ -33,7 +33,7 @@ pub(crate) enum Taken {
 /// What a clause says about rows that others hold.
 pub(crate) fn policy(wait: LockWait, info: &SessionInfo) -> WaitPolicy {
     match wait {
-        LockWait::Block => WaitPolicy::Wait { timeout: info.lock_timeout },
+        LockWait::Block => WaitPolicy::Wait { timeout: info.lock_timeout() },
         LockWait::NoWait => WaitPolicy::NoWait,
         LockWait::SkipLocked => WaitPolicy::Skip,
     }
@@ -58,7 +58,7 @@ async fn lock_row(
     known: Known,
 ) -> Result<Locked> {
     // Advisory locks that the row's predicate has asked for come first.
-    cx.info.locks.settle(cx.info.lock_timeout).await?;
+    cx.info.locks.settle(cx.info.lock_timeout()).await?;
     let txn = cx.txn.open(cx.node);
     let locked = match known {
         Known::Nothing => txn.lock_row(key, mode, wait).await,
@@ -131,7 +131,7 @@ pub(crate) async fn lock_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result
 
 /// Waits for the locks of a plan's tables.
 pub(crate) async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()> {
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     for table in &plan.locks.tables {
         let name = plan.catalog.table(table.table).map_or("", |table| &table.name);
         lock_relation(cx, name, table.object(), table.mode, wait).await?;

@@ -36,7 +36,7 @@ pub(crate) async fn enter(
     if try_enter(cx, members) {
         return Ok(());
     }
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     for member in members {
         let name = catalog.table(member.table).map_or("", |table| &table.name);
         Box::pin(lock_relation(cx, name, member.object(), member.mode, wait)).await?;

@@ -30,7 +30,7 @@ async fn lock<'c>(
     known: &'c SequenceDescriptor,
 ) -> Result<Cow<'c, SequenceDescriptor>> {
     let object = lock_object(known);
-    info.locks.lock_sequence(object, TableMode::RowExclusive, info.lock_timeout).await?;
+    info.locks.lock_sequence(object, TableMode::RowExclusive, info.lock_timeout()).await?;
     if node.catalog.last_published() <= catalog.version.0 || info.locks.table()?.holds(object, ALTER_MODE) {
         return Ok(Cow::Borrowed(known));
     }
@@ -71,7 +71,7 @@ pub(crate) async fn fetch_for_row(
         let wanted = sequences.iter().filter(|call| *call == sequence).count();
         let missing = wanted.saturating_sub(cx.info.sequences.fetched(*sequence));
         // Boxed: most rows call no sequence, and every caller's future would be as large.
-        Box::pin(fetch(cx.node, cx.info, eval.call.catalog, *sequence, missing)).await?;
+        Box::pin(fetch(cx.node, cx.info, eval.call.catalog, *sequence, missing, 0)).await?;
     }
     Ok(())
 }
@@ -95,13 +95,14 @@ pub(crate) fn all(catalog: &CatalogSnapshot) -> impl Iterator<Item = &SequenceDe
     })
 }
 
-/// Fetches `count` values beside those at hand.
+/// Fetches `count` values beside those at hand. If none is reserved, about `expected` are, with one write.
 pub(crate) async fn fetch(
     node: &SqlNode,
     info: &SessionInfo,
     catalog: &CatalogSnapshot,
     sequence: Oid,
     count: usize,
+    expected: i64,
 ) -> Result<()> {
     if count == 0 {
         return Ok(());
@@ -109,6 +110,9 @@ pub(crate) async fn fetch(
     let descriptor = sequence_of(catalog, sequence)?;
     require_sequence(catalog, info.role, descriptor, Privileges::USAGE.with(Privileges::UPDATE))?;
     let descriptor = lock(node, info, catalog, descriptor).await?;
+    if expected > 0 {
+        node.sequences.reserve_ahead(&node.db, &descriptor, expected).await?;
+    }
     let values = node.sequences.take(&node.db, &descriptor, count).await?;
     info.sequences.add_fetched(sequence, values);
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::requests::SessionRequests;
 use crate::cancel::CancelToken;
-use crate::catalog::{CatalogSnapshot, sequence_of};
+use crate::catalog::CatalogSnapshot;
 use crate::exec::access::{sequence, shown_writer};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
@@ -95,17 +95,8 @@ impl QueryEnv {
         if self.info.sequences.fetched(oid) > 0 {
             return Ok(());
         }
-        let node = &self.session.node;
-        if earlier_calls > 0 {
-            node.sequences
-                .reserve_ahead(
-                    &node.db,
-                    sequence_of(&self.catalog, oid)?,
-                    earlier_calls.min(MAX_RESERVED_VALUES),
-                )
-                .await?;
-        }
-        sequence::fetch(node, &self.info, &self.catalog, oid, 1).await
+        let expected = earlier_calls.min(MAX_RESERVED_VALUES);
+        sequence::fetch(&self.session.node, &self.info, &self.catalog, oid, 1, expected).await
     }
 
     pub(super) fn eval<'a>(&'a self, params: &'a [Datum]) -> EvalContext<'a> {

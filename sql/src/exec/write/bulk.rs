@@ -146,7 +146,7 @@ impl BulkRows {
         last: bool,
     ) -> Result<Option<Taken>> {
         self.load.sort().await.map_err(txn_error)?;
-        self.load.claim(cx.txn.open(cx.node), last, cx.info.lock_timeout).await.map_err(txn_error)?;
+        self.load.claim(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
         let view = cx.txn.open(cx.node).fresh_view();
         let taken = first_taken(&view, self.load.run(), self.load.run().indexes().end, upto).await?;
         Ok(taken.map(|write| {

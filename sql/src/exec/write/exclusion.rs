@@ -176,7 +176,7 @@ impl<'c> Candidate<'c> {
 
     /// Waits for whoever changes a row, or inserts it.
     async fn wait_for(&self, cx: &mut ExecContext<'_>, key: &Key, mode: LockMode) -> Result<()> {
-        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
         match cx.txn.open(cx.node).lock_row(key, mode, wait).await {
             Ok(_) | Err(txn::Error::WriteConflict { .. }) => Ok(()),
             Err(error) => Err(txn_error(error)),
@@ -354,7 +354,7 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
     }
     // In their order, so that two commits cannot wait for each other.
     for group in groups.keys() {
-        let wait = WaitPolicy::Wait { timeout: info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: info.lock_timeout() };
         cx.txn.open(cx.node).lock_row(group, LockMode::Update, wait).await.map_err(txn_error)?;
     }
     let view = cx.txn.open(cx.node).fresh_view();

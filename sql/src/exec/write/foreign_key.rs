@@ -123,7 +123,7 @@ async fn lock_referenced(
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
     let Some(found_by) = lookup_key(side, index, key)?.map(Key::from) else { return Ok(false) };
-    let (parent, wait) = (side.codec, WaitPolicy::Wait { timeout: cx.info.lock_timeout });
+    let (parent, wait) = (side.codec, WaitPolicy::Wait { timeout: cx.info.lock_timeout() });
     let is_entry = index != parent.table.primary_key;
     // A row that is not committed yet is no parent, and is not waited for.
     let mut found = cx.txn.open(cx.node).latest(&found_by).await.map_err(txn_error)?;

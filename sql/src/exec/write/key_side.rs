@@ -166,7 +166,7 @@ async fn referencing_leaves(
 async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     if !cx.txn.open(cx.node).try_lock_table(object, TableMode::RowShare) {
-        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
         lock_relation(cx, &table.name, object, TableMode::RowShare, wait).await?;
     }
     refuse_newer(descriptor_key(table.database, table.oid).into(), cx).await

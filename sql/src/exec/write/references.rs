@@ -292,7 +292,7 @@ async fn stays(
     values: &[u8],
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let txn = cx.txn.open(cx.node);
     let locked = txn.lock_seen(row, LockMode::KeyShare, wait).await.map_err(txn_error)?;
     if !locked.changed_since_snapshot {

@@ -213,7 +213,7 @@ impl Firing<'_, '_> {
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
         // As any change of the table: who must know all of its writers finds this one.
         let object = LockObject::Table { database: child.database.0, table: table.0 };
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;
         constraint::pin_schema(self.plan, &rule.plan, self.cx).await?;
         self.rules.insert(table, rule.clone());

@@ -121,7 +121,7 @@ async fn lock(member: &Member, cx: &mut ExecContext<'_>) -> Result<bool> {
     for (oid, mode) in std::iter::once((table.oid, TableMode::RowExclusive)).chain(referenced) {
         let wanted = TableUse { database: table.database, table: oid, mode };
         if !cx.txn.try_lock_tables(cx.node, &[wanted]) {
-            let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+            let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
             Box::pin(lock_relation(cx, &table.name, wanted.object(), mode, wait)).await?;
             has_waited = true;
         }

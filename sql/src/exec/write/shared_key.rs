@@ -33,7 +33,7 @@ async fn look(cx: &mut ExecContext<'_>, key: &Key, wait: WaitPolicy) -> Result<P
 }
 
 fn waiting(cx: &ExecContext<'_>) -> WaitPolicy {
-    WaitPolicy::Wait { timeout: cx.info.lock_timeout }
+    WaitPolicy::Wait { timeout: cx.info.lock_timeout() }
 }
 
 /// Writes the entry of a new row, or of a row with a new key.

@@ -104,7 +104,7 @@ async fn change_page(
 ) -> Result<()> {
     let key = page_key(cx.info.database, object, page);
     let is_made = cx.txn.large_objects.is_made(object);
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let txn = cx.txn.open(cx.node);
     let newest = match is_made {
         // Nobody else can know of it.

@@ -142,7 +142,7 @@ pub(crate) async fn lock(
     mode: LockMode,
 ) -> Result<Option<LargeObject>> {
     let key = object_key(cx.info.database, object);
-    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout };
+    let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let txn = cx.txn.open(cx.node);
     let locked = txn.lock_row(&key, mode, wait).await.map_err(txn_error)?;
     let row = txn.written(&key).await.map_err(txn_error)?.map_or(locked.newest, |own| own.row);

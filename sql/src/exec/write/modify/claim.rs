@@ -132,7 +132,7 @@ impl Change<'_, '_> {
             Some(found_at) => found_at,
             None => self.cx.txn.open(self.cx.node).statement_ts(),
         };
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         follow(self.cx, &self.modify.codec.table.name, found.clone(), since, mode, wait).await
     }
 

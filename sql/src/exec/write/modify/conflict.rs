@@ -111,7 +111,7 @@ impl Change<'_, '_> {
     }
 
     async fn lock_if_absent(&mut self, key: &Key) -> Result<Option<Bytes>> {
-        let timeout = self.cx.info.lock_timeout;
+        let timeout = self.cx.info.lock_timeout();
         self.cx.txn.open(self.cx.node).lock_if_absent(key, timeout).await.map_err(txn_error)
     }
 

@@ -87,7 +87,7 @@ impl Change<'_, '_> {
 
     /// Locks a key that is about to be written; its newest row, which counts at any isolation level.
     async fn lock_new(&mut self, key: &Key) -> Result<Option<Bytes>> {
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         let txn = self.cx.txn.open(self.cx.node);
         if storage::key::is_unlogged(key) {
             // Nobody else writes the tables of a session.
@@ -101,13 +101,13 @@ impl Change<'_, '_> {
     }
 
     pub(super) async fn lock(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Nothing).await
     }
 
     /// Locks a row that the statement has read and is about to change.
     pub(super) async fn lock_seen(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout };
+        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         lock_target(self.cx, &self.modify.codec.table.name, key, mode, wait, Known::Seen).await
     }
 
