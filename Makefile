@@ -59,7 +59,7 @@ OLDER      ?=
         env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
 .PHONY: package test-package
 .PHONY: bench-events bench-mixed bench-documents columnar-diff sql-diff nested-diff test-diff
-.PHONY: backups restore-cases partition-speed regression-page test-dumps
+.PHONY: backups restore-cases partition-speed regression-page test-dumps dump-diff
 .PHONY: btree-cases test-cluster failover partitions cluster-speed
 
 help: ## this list
@@ -96,6 +96,7 @@ help: ## this list
 	@echo "make columnar-diff  100,000 generated queries from columns and from rows, under changes, DDL and kill -9 (COLUMNAR_ARGS=...)"
 	@echo "make sql-diff       200,000 generated statements and their side effects beside PostgreSQL 15 (SQL_DIFF_ARGS=...)"
 	@echo "make nested-diff    10,000 generated queries inside of queries beside PostgreSQL 15 (NESTED_ARGS=...)"
+	@echo "make dump-diff      the suites' definitions and 10,000 generated expressions through pg_dump, into both servers"
 	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
 	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
 	@echo "make online-ddl     indexes on 5 million rows beside writers, and kill -9 in the middle"
@@ -202,9 +203,12 @@ test-clients:
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin
 FAMILIES := $(WITH) -- python3 -B clients/psql/families.py
+DEFINITIONS = $(REL)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
+  --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(REL)/with-server -- sh -c '$(FAMILIES) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
+	$(DEFINITIONS) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt
 else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
 	$(FAMILIES)
 else
@@ -252,6 +256,9 @@ columnar-diff: build
 
 sql-diff: build
 	$(REL)/sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
+
+dump-diff: build
+	$(DEFINITIONS) --expressions 10000 sqllogic/suites
 
 nested-diff: build
 	$(REL)/sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)

@@ -54,7 +54,7 @@ pub fn run(sizes: &Sizes, seed: u64, place: &Path) -> Result<(), Box<dyn Error>>
     let mut servers = Servers {
         reference: Sessions::connect(
             &postgres.target,
-            "SET jit = off; SET max_parallel_workers_per_gather = 0",
+            "SET jit = off; SET max_parallel_workers_per_gather = 0; SET enable_memoize = off",
         )?,
         ours: [ours(EXECUTORS[0])?, ours(EXECUTORS[1])?],
     };
