@@ -118,7 +118,7 @@ impl Client {
 
     /// Parse and Sync.
     pub(crate) async fn parse(&mut self, name: &str, text: &str) {
-        let parsed = self.0.parse(name, text, vec![]);
+        let parsed = self.0.parse(name, text, vec![]).map(|prepared| self.0.keep_statement(name, prepared));
         self.sync(parsed).await.unwrap();
     }
 
