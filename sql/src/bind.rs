@@ -68,7 +68,7 @@ mod window;
 mod with;
 mod xml;
 
-pub(crate) use coerce::is_polymorphic;
+pub(crate) use coerce::{declared_type, is_polymorphic};
 pub(crate) use collation::{collated, no_collation, output_type};
 pub(crate) use group::keys_relied_on;
 pub(crate) use implied::{conjuncts_of, is_implied};

@@ -4,7 +4,7 @@
 //! - `role`: whom it may act as; `behalf`: the picture that an owner has of it.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
 //! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: its cursors;
-//!   `scroll`: their rows. `usage`: its counters. `outlook`: what texts mean to it.
+//!   `usage`: its counters. `outlook`: what texts mean to it.
 
 mod behalf;
 pub mod effects;
@@ -14,7 +14,6 @@ pub mod locks;
 pub(crate) mod opened;
 mod outlook;
 pub(crate) mod role;
-pub(crate) mod scroll;
 mod sequences;
 mod usage;
 

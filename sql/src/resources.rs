@@ -19,6 +19,5 @@ pub(crate) mod threads;
 pub use aside::Aside;
 pub use engine::Engine;
 pub use engine::STACK;
-pub(crate) use engine::stack_address;
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};
 pub(crate) use spool::Spool;

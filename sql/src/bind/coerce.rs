@@ -3,6 +3,7 @@
 
 mod domain;
 
+pub(crate) use domain::declared_type;
 pub(super) use domain::without_base_cast;
 
 use super::Binder;

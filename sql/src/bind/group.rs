@@ -9,7 +9,7 @@ use super::coerce::place;
 use super::scope::Clause;
 use super::walk::{children, find, has_subquery, same, walk_deep};
 use crate::catalog::Descriptor;
-use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FrameRange, FromKind, Offset, Query, rewrite};
+use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
 use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
@@ -195,25 +195,6 @@ impl Binder<'_> {
         query.for_each_output(&mut |output| {
             rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
         })
-    }
-}
-
-impl Query {
-    /// Visits everything that is computed after grouping.
-    pub(crate) fn for_each_output(&mut self, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
-        let targets = self.targets.iter_mut().map(|t| &mut t.expr);
-        let order = self.order_by.iter_mut().map(|k| &mut k.expr);
-        let mut all: Vec<&mut Expr> = targets.chain(order).chain(&mut self.having).collect();
-        if let Distinct::On(keys) = &mut self.distinct {
-            all.extend(keys.iter_mut());
-        }
-        for window in &mut self.windows {
-            all.extend(window.partition_by.iter_mut().chain(window.order_by.iter_mut().map(|k| &mut k.expr)));
-            if let Some(FrameRange { key, start, end }) = window.frame.range.as_deref_mut() {
-                all.extend(std::iter::once(key).chain(start).chain(end));
-            }
-        }
-        all.into_iter().try_for_each(visit)
     }
 }
 

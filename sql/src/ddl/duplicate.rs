@@ -9,29 +9,11 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::shared::SequenceState;
-use crate::shared::backups::{Image, ImageScan};
+use crate::shared::backups::Image;
 use crate::{Oid, Result, txn_error};
-use futures::future::BoxFuture;
-use storage::Ts;
-use storage::engine::{Direction, Span};
+use storage::engine::Span;
 use storage::key::table_prefix;
-use txn::{KvBlock, ReadView, Scan};
-
-impl Image for ReadView {
-    fn ts(&self) -> Ts {
-        ReadView::ts(self)
-    }
-
-    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
-        Box::new(ReadView::scan(self, span, Direction::Forward))
-    }
-}
-
-impl ImageScan for Scan {
-    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
-        Box::pin(async move { Scan::next_block(self, 1024, 1 << 20, out).await.map_err(txn_error) })
-    }
-}
+use txn::KvBlock;
 
 /// The objects of a database, oldest first, without what is temporary: that belongs to a session.
 pub(super) fn lasting(catalog: &CatalogSnapshot) -> Vec<&Descriptor> {

@@ -166,7 +166,7 @@ pub(super) fn columns(
         columns.push(Column::new(
             at as i16 + 1,
             name,
-            query.declared_type(&target.expr, cx.txn.catalog().snapshot()),
+            crate::bind::declared_type(query, &target.expr, cx.txn.catalog().snapshot()),
         ));
     }
     Ok(columns)

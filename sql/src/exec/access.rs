@@ -26,6 +26,7 @@ mod postings;
 pub(crate) mod read;
 mod route;
 mod runner;
+mod scroll;
 mod search;
 pub(crate) mod sequence;
 mod sink;

@@ -1,10 +1,10 @@
 //! Values of domains: the conditions that they have to meet, compiled once per catalog snapshot.
 
+use super::call::stack_address;
 use super::{Compiled, EvalContext, compile};
 use crate::bind::{Kept, bind_stored_condition};
 use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
-use crate::resources::stack_address;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::Cell;

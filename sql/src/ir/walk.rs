@@ -1,9 +1,10 @@
 //! Walks over the typed tree: an expression's operands, a query's expressions and queries.
 
 use super::{
-    Bound, ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FromItem, FromKind, InsertSource,
-    MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
+    Bound, ConflictAction, CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind,
+    InsertSource, MergeAction, Modify, ModifyKind, Query, SubqueryKind, Subscript,
 };
+use crate::Result;
 
 impl Expr {
     /// Calls `visit` on this expression and every expression below it, outside subqueries.
@@ -150,6 +151,23 @@ impl Query {
             set_op.right.for_each_query(depth + 1, visit);
         }
         self.for_each_expr(&mut |e| subqueries(e, depth, visit));
+    }
+
+    /// Visits everything that is computed after grouping.
+    pub(crate) fn for_each_output(&mut self, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
+        let targets = self.targets.iter_mut().map(|t| &mut t.expr);
+        let order = self.order_by.iter_mut().map(|k| &mut k.expr);
+        let mut all: Vec<&mut Expr> = targets.chain(order).chain(&mut self.having).collect();
+        if let Distinct::On(keys) = &mut self.distinct {
+            all.extend(keys.iter_mut());
+        }
+        for window in &mut self.windows {
+            all.extend(window.partition_by.iter_mut().chain(window.order_by.iter_mut().map(|k| &mut k.expr)));
+            if let Some(FrameRange { key, start, end }) = window.frame.range.as_deref_mut() {
+                all.extend(std::iter::once(key).chain(start).chain(end));
+            }
+        }
+        all.into_iter().try_for_each(visit)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::catalog::{
     Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor, retyped_sequence, storage_of,
 };
 use crate::node::SqlNode;
-use crate::shared::jobs::{Job, Order};
+use crate::shared::jobs::Job;
 use crate::shared::{JobKind, JobRecord, JobState};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
@@ -71,18 +71,6 @@ pub(crate) async fn give_up(
         if end.commit(cancel, gone).await? {
             return Ok(());
         }
-    }
-}
-
-impl Job {
-    /// It stays as its report says, without a driver.
-    fn fail(&self, report: JobRecord) {
-        *self.record.lock() = report;
-        self.order.send_if_modified(|order| {
-            let goes_on = *order == Order::GoOn;
-            *order = if goes_on { Order::Pause } else { *order };
-            goes_on
-        });
     }
 }
 

@@ -290,10 +290,3 @@ fn state(
 /// Bytes of stack that a thread running statements needs. An expression is evaluated on it, about 2.5 KiB a level, and
 /// `bind` lets it get 4,000 levels deep. Memory is used as far as a stack was ever full.
 pub const STACK: usize = 16 << 20;
-
-/// Where the caller stands on its thread's stack.
-#[inline(never)]
-pub(crate) fn stack_address() -> usize {
-    let here = 0_u8;
-    std::ptr::from_ref(std::hint::black_box(&here)).addr()
-}

@@ -3,14 +3,14 @@
 //! Dropping a future gives its work up. Rights are the caller's business.
 
 use crate::error::Notice;
-use crate::{Oid, Result};
+use crate::{Oid, Result, txn_error};
 use futures::future::BoxFuture;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Ts;
-use storage::engine::Span;
-use txn::{KvBlock, ReadView};
+use storage::engine::{Direction, Span};
+use txn::{KvBlock, ReadView, Scan};
 
 pub trait Backups: Send + Sync {
     /// Ends when the backup is complete at its place.
@@ -161,3 +161,19 @@ pub struct ProgressRow {
 
 /// `None` where no backups are to be had: on a follower, and over a bare store.
 pub type MaybeBackups = Option<Arc<dyn Backups>>;
+
+impl Image for ReadView {
+    fn ts(&self) -> Ts {
+        ReadView::ts(self)
+    }
+
+    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
+        Box::new(ReadView::scan(self, span, Direction::Forward))
+    }
+}
+
+impl ImageScan for Scan {
+    fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
+        Box::pin(async move { Scan::next_block(self, 1024, 1 << 20, out).await.map_err(txn_error) })
+    }
+}

@@ -96,6 +96,16 @@ impl Job {
             Order::Pause | Order::Stop => false,
         }
     }
+
+    /// It stays as its report says, without a driver.
+    pub(crate) fn fail(&self, report: JobRecord) {
+        *self.record.lock() = report;
+        self.order.send_if_modified(|order| {
+            let goes_on = *order == Order::GoOn;
+            *order = if goes_on { Order::Pause } else { *order };
+            goes_on
+        });
+    }
 }
 
 /// The jobs of a node.

@@ -87,19 +87,6 @@ fn common(mut domains: impl Iterator<Item = Option<Oid>>) -> Option<Oid> {
     domains.next()?.filter(|first| domains.all(|other| other == Some(*first)))
 }
 
-impl Query {
-    /// The type of a view's or table's column that is made of one of this query's outputs.
-    pub(crate) fn declared_type(&self, output: &Expr, catalog: &CatalogSnapshot) -> TypeRef {
-        let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![self] });
-        let Some(domain) = trace.of(output).map(TypeRef::of) else { return ty };
-        if catalog.base_type(domain).collation == ty.collation {
-            domain
-        } else {
-            TypeRef { collation: ty.collation, ..domain }
-        }
-    }
-}
-
 impl<'a> Binder<'a> {
     pub(in crate::bind) fn domain_of(&self, value: &Expr) -> Option<Oid> {
         let queries = self.levels.iter().map(|level| &level.query).collect();
@@ -149,5 +136,16 @@ pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
     match &value.kind {
         ExprKind::Cast { kind: CastKind::Relabel, arg, explicit: true } if arg.ty == value.ty => arg,
         _ => value,
+    }
+}
+
+/// The type of a view's or table's column that is made of one of a query's outputs.
+pub(crate) fn declared_type(query: &Query, output: &Expr, catalog: &CatalogSnapshot) -> TypeRef {
+    let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![query] });
+    let Some(domain) = trace.of(output).map(TypeRef::of) else { return ty };
+    if catalog.base_type(domain).collation == ty.collation {
+        domain
+    } else {
+        TypeRef { collation: ty.collation, ..domain }
     }
 }

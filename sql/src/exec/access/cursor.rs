@@ -1,11 +1,11 @@
 //! A cursor: a query under way at the snapshot of its opening, and a position among its rows. It reads no further than it is
 //! moved, and keeps rows only to go back to them.
 
+use super::scroll::{CursorRows, Forward};
 use super::transaction::OuterStatement;
 use super::{ExecContext, Progress, RowSink, Running};
 use crate::info::kept::Kept;
 use crate::info::opened::{CursorState, cannot_run};
-use crate::info::scroll::{CursorRows, Forward};
 use crate::node::SqlNode;
 use crate::parse::FetchDirection;
 use crate::plan::{Plan, PlanKind};

@@ -30,10 +30,10 @@ pub(super) async fn has_children(
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
     if reference.child.table.partitioned.is_none() {
-        return has_children_in(reference.referencing(), key, cx).await;
+        return has_children_in(Side::referencing(reference), key, cx).await;
     }
     for table in Box::pin(enter_referencing(reference, key, cx)).await? {
-        let leaf = Leaf::new(cx.txn.catalog().snapshot(), reference.referencing(), table)?;
+        let leaf = Leaf::new(cx.txn.catalog().snapshot(), Side::referencing(reference), table)?;
         if Box::pin(has_children_in(leaf.side(), key, cx)).await? {
             return Ok(true);
         }

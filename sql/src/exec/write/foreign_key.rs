@@ -87,8 +87,14 @@ pub(super) async fn parent_exists(
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
     if !reference.is_routed() {
-        return lock_referenced(reference, reference.referenced(), reference.key.referenced_index, key, cx)
-            .await;
+        return lock_referenced(
+            reference,
+            Side::referenced(reference),
+            reference.key.referenced_index,
+            key,
+            cx,
+        )
+        .await;
     }
     let Some(leaf) = Box::pin(enter_referenced(reference, key, cx)).await? else { return Ok(false) };
     let index = index_in(&leaf, reference, cx.txn.catalog().snapshot())?;
@@ -291,7 +297,7 @@ pub(crate) async fn refuse_leaving(
     let within: FxHashSet<Oid> = leaves_of(&catalog, &codec).into_iter().collect();
     let view = cx.txn.open(cx.node).fresh_view().pinned();
     for table in leaves_of(&catalog, &reference.child) {
-        let leaf = Leaf::new(&catalog, reference.referencing(), table)?;
+        let leaf = Leaf::new(&catalog, Side::referencing(reference), table)?;
         let Side { codec, columns } = leaf.side();
         let mut rows = table_cursor(view.clone(), codec.span());
         let mut values = vec![Datum::Null; codec.width()];

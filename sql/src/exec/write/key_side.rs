@@ -23,6 +23,16 @@ pub(super) struct Side<'s> {
     pub(super) columns: &'s [usize],
 }
 
+impl<'s> Side<'s> {
+    pub(super) fn referencing(key: &'s ForeignKeyPlan) -> Self {
+        Side { codec: &key.child, columns: &key.child_columns }
+    }
+
+    pub(super) fn referenced(key: &'s ForeignKeyPlan) -> Self {
+        Side { codec: &key.parent, columns: &key.parent_columns }
+    }
+}
+
 /// A side that no plan has.
 pub(super) struct Leaf {
     pub(super) codec: Arc<TableCodec>,
@@ -45,16 +55,6 @@ impl Leaf {
 
     pub(super) fn side(&self) -> Side<'_> {
         Side { codec: &self.codec, columns: &self.columns }
-    }
-}
-
-impl ForeignKeyPlan {
-    pub(super) fn referencing(&self) -> Side<'_> {
-        Side { codec: &self.child, columns: &self.child_columns }
-    }
-
-    pub(super) fn referenced(&self) -> Side<'_> {
-        Side { codec: &self.parent, columns: &self.parent_columns }
     }
 }
 
@@ -94,9 +94,9 @@ pub(super) fn referenced_leaf(
     loop {
         let table = catalog.table(oid).ok_or_else(SqlError::schema_changed)?;
         if table.partitioned.is_none() {
-            return Leaf::new(catalog, reference.referenced(), oid).map(Some);
+            return Leaf::new(catalog, Side::referenced(reference), oid).map(Some);
         }
-        match candidates(catalog, table, reference.referenced(), key)? {
+        match candidates(catalog, table, Side::referenced(reference), key)? {
             Candidates::Only(Some(partition)) => oid = partition,
             Candidates::Only(None) => return Ok(None),
             Candidates::All => return Err(SqlError::internal("a unique key without the partition key")),
@@ -153,7 +153,7 @@ async fn referencing_leaves(
             continue;
         }
         refuse_newer(name_key(found)?.into(), cx).await?;
-        match candidates(&catalog, table, reference.referencing(), key)? {
+        match candidates(&catalog, table, Side::referencing(reference), key)? {
             Candidates::Only(partition) => open.extend(partition),
             Candidates::All => open.extend(catalog.children(oid).map(|partition| partition.oid)),
         }

@@ -5,6 +5,7 @@
 //! end. The referenced rows are locked as an INSERT locks them, unless something else keeps them (`Hold`).
 
 use super::foreign_key::{is_in_partition, lookup_key, missing_parent, parent_exists};
+use super::key_side::Side;
 use crate::exec::access::deferred::packed::{push_values, read_values};
 use crate::exec::access::{AscendingSearch, ExecContext, Timing};
 use crate::expr::EvalContext;
@@ -106,7 +107,7 @@ impl References {
             }
             let found_by = match reference.is_routed() {
                 true => Some(self.scratch.clone()),
-                false => lookup_key(reference.referenced(), reference.key.referenced_index, &key)?,
+                false => lookup_key(Side::referenced(reference), reference.key.referenced_index, &key)?,
             };
             let (kind, found_by) = match found_by {
                 Some(found_by) => (FINDABLE, found_by),

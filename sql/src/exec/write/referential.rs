@@ -104,7 +104,7 @@ impl Change<'_, '_> {
         leaves: &[Oid],
         set: Option<&Assignments>,
     ) -> Result<()> {
-        let side = changed.reference.referencing();
+        let side = Side::referencing(&changed.reference);
         self.begin_commands().await?;
         if self.statement.family.is_none() {
             self.change_side(side, &changed.old, set).await?;
