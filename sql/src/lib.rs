@@ -1,58 +1,44 @@
-//! SQL: from a statement's text to rows, as PostgreSQL 15 would answer.
+//! SQL: from a statement's text to the rows that PostgreSQL 15 would return.
 //!
-//! The way of a statement: `session` takes it from the wire, `parse` makes a tree, `bind` resolves it into the typed `ir`, `plan`
-//! picks how to run it, and `dispatch` hands it to `exec` or `ddl`, in a transaction of the `txn` crate.
+//! `session` takes a statement from the wire. `sql-syntax` parses it, `sql-bind` resolves it into the typed tree of `sql-catalog`,
+//! `sql-plan` chooses how to run it, and `dispatch` hands it to `sql-exec` or `sql-ddl`, in a transaction of the `txn` crate.
+//! Those crates are in the directories beside `src`; this one re-exports what the server needs of them.
 //!
-//! The modules from the top down. Each imports only what stands after it; `tests/layers.rs` checks that.
-//!
-//! | Layer | Modules |
+//! | Module | Contents |
 //! |---|---|
-//! | Sessions | `start` opens a node, `saga_runner` drives sagas, `session` is one connection |
-//! | Statements | `copy`, `follower` (queries that run on another node), `dispatch`, `saga`, `plpgsql`, `ddl`, `jobs` (online schema changes), `explain` |
-//! | Execution | `exec`, `analyze`, `node` (what executors share) |
-//! | Planning | `plan`, `table` (rows as keys and values), `expr` (compiled expressions) |
-//! | Introspection | `system` (functions that need session or catalog), `pgcatalog` (system catalogs as tables) |
-//! | Binding | `bind` |
-//! | State | `log` (lines about sessions), `info` (of one session), `shared` (between sessions), `statistics`, `settings` |
-//! | Definitions | `privilege`, `ir`, `catalog` |
-//! | Ground | `resources` (memory, threads), `cancel`, `memo`, `txn_error` |
-//! | Crates below | `kernels` is `sql/functions`; `parse` and `words` are `sql/syntax`; the rest is `sql/types` |
+//! | `start` | opens a node |
+//! | `saga_runner` | runs sagas in the background |
+//! | `session` | one connection |
+//! | `copy` | COPY |
+//! | `follower` | queries that run on another node |
+//! | `dispatch` | hands a plan to its executor |
+//! | `saga` | saga definitions and logs; the state machine is the crate `sql-saga` |
+//! | `plpgsql` | PL/pgSQL bodies that run statements |
+//! | `explain` | EXPLAIN |
+//!
+//! In each crate's table a module imports only those below it; `tests/layers.rs` checks that.
 
-mod analyze;
-pub mod bind;
-pub mod cancel;
-pub mod catalog;
 pub mod copy;
-mod ddl;
 pub mod dispatch;
-pub mod exec;
 pub mod explain;
-pub mod expr;
 pub mod follower;
-pub mod info;
-pub mod ir;
-pub mod jobs;
-pub mod log;
-mod memo;
-pub mod node;
-pub mod pgcatalog;
-pub mod plan;
 mod plpgsql;
-pub mod privilege;
-pub mod resources;
 pub mod saga;
 pub mod saga_runner;
 pub mod session;
-pub mod settings;
-pub mod shared;
 mod start;
-pub mod statistics;
-mod system;
-pub mod table;
-mod txn_error;
 
+use sql_bind::{bind, pgcatalog};
+pub use sql_bind::{info, log, session_line, shared};
+use sql_catalog::privilege;
+pub use sql_catalog::{cancel, catalog, ir, settings, statistics, txn_error};
+use sql_ddl::{ddl, jobs};
+use sql_exec::analyze;
+pub use sql_exec::{exec, node, resources};
 pub use sql_functions as kernels;
+use sql_plan::table;
+pub use sql_plan::{expr, plan};
 pub use sql_syntax::{self as parse, words};
-pub use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, sqlstate, types};
+use sql_types::quote;
+pub use sql_types::{Oid, Result, SqlError, SqlState, error, oid, registry, types};
 pub use start::start;
-pub use txn_error::txn_error;

@@ -10,21 +10,18 @@
 //!    has a line before and one after it, and the same key at every attempt.
 //!
 //! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.
-//! `values` writes and reads what steps hand to each other. `tests` play every saga of six steps with every crash.
+//! `values` writes and reads what steps hand to each other.
 
 pub mod call;
 mod define;
 pub(crate) mod definition;
-pub(crate) mod drive;
 mod export;
 pub(crate) mod functions;
 pub(crate) mod log;
-pub(crate) mod machine;
 pub(crate) mod store;
-#[cfg(test)]
-mod tests;
 pub(crate) mod upgrade;
 pub(crate) mod values;
 
 pub(crate) use define::create;
 pub(crate) use functions::call as call_function;
+pub(crate) use sql_saga::{drive, machine};

@@ -1,13 +1,13 @@
-//! Imports between the crate's modules go down.
+//! Imports between the modules of each SQL crate go down.
 
 use regex::Regex;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// From the bottom up; `src/lib.rs` says what each is for.
-const LAYERS: &str = "txn_error memo cancel resources catalog ir privilege settings statistics shared info log bind pgcatalog system
-    expr table plan node analyze exec/access exec/batch exec/row exec/write exec explain jobs ddl plpgsql saga dispatch
+/// From the bottom up; each `lib.rs` says what each is for.
+const LAYERS: &str = "txn_error memo cancel catalog ir privilege settings statistics shared info log bind pgcatalog system
+    expr table plan resources node analyze exec/access exec/batch exec/row exec/write exec jobs ddl explain plpgsql saga dispatch
     follower copy session saga_runner start";
 
 fn layer(module: &Path) -> Option<usize> {
@@ -46,10 +46,15 @@ fn upward(module: &Path, text: &str) -> Vec<PathBuf> {
 
 #[test]
 fn no_import_goes_up() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    for directory in ["catalog", "bind", "plan", "exec", "ddl", "."] {
+        check_crate(&Path::new(env!("CARGO_MANIFEST_DIR")).join(directory).join("src"));
+    }
+}
+
+fn check_crate(root: &Path) {
     let mut wrong = vec![];
-    for file in sources(&root).iter().filter(|file| !file.ends_with("lib.rs")) {
-        let module = file.strip_prefix(&root).unwrap().with_extension("");
+    for file in sources(root).iter().filter(|file| !file.ends_with("lib.rs")) {
+        let module = file.strip_prefix(root).unwrap().with_extension("");
         assert!(layer(&module).is_some(), "give {module:?} a place in LAYERS");
         let above = upward(&module, &fs::read_to_string(file).unwrap());
         wrong.extend(above.iter().map(|path| format!("{} -> {}", module.display(), path.display())));

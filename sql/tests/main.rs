@@ -1,6 +1,5 @@
 //! Tests of the crate from outside, one program: it is linked once.
 
-mod bind_golden;
 mod cluster_views;
 mod copy;
 mod dropped_commits;
@@ -9,7 +8,6 @@ mod full_disk;
 mod latencies;
 mod layers;
 mod moving;
-mod printer;
 mod reference;
 mod support;
 mod terms;

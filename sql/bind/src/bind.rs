@@ -1,0 +1,621 @@
+//! From syntax to the typed tree: names, types, functions and coercions as PostgreSQL's analyser
+//! finds them.
+//!
+//! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
+//! - `names`: names of objects under a search path, in and out of the `reg…` types.
+//! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
+//! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `mention`: the places of literals and of names in definitions; `bindings`: what those names are bound to.
+//! - `support`: the functions that the user's aggregates and range types are made of.
+//! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
+//!   `language`: the order of texts.
+//! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
+//! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
+//!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
+//!   fields; `security` and `allowed`: policies.
+//!
+//! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels
+//! up its query stands.
+
+mod aggregate;
+mod allowed;
+mod ancestor;
+mod assign;
+mod bindings;
+pub mod body;
+mod call;
+mod coerce;
+mod collation;
+mod column_name;
+mod conflict;
+mod dml;
+mod element;
+mod expr;
+mod from;
+mod group;
+mod implied;
+mod inline;
+mod language;
+mod literal;
+mod locking;
+mod membership;
+mod mention;
+mod merge;
+pub mod names;
+mod order;
+mod procedure;
+mod resolve;
+mod row;
+mod row_key;
+mod scope;
+mod security;
+mod select;
+mod special;
+mod stored;
+mod subfield;
+mod subquery;
+mod suggest;
+mod support;
+mod table_function;
+mod through;
+mod traversal;
+mod typename;
+mod updatable;
+mod user_call;
+mod volatility;
+mod walk;
+mod window;
+mod with;
+mod xml;
+
+pub use coerce::{declared_type, is_polymorphic};
+pub use collation::{collated, no_collation, output_type};
+pub use group::keys_relied_on;
+pub use implied::{conjuncts_of, is_implied};
+pub(crate) use language::without_collation;
+pub use language::{call_collation, call_types, with_language};
+pub use mention::{Mentions, TextKind, kept_mentions, mentions};
+pub use names::Names;
+pub use names::function::shown as function_shown;
+pub use procedure::bind_call;
+pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
+pub use security::{bind_policy, bind_policy_shown, names_in_policy, refuse_silence};
+pub use stored::bind_unread;
+pub use stored::{bind_stored, bind_stored_again};
+pub(crate) use stored::{bind_view_shown, bind_view_unread};
+pub use support::{SupportFunction, aggregate_steps, support_function};
+pub use updatable::Layer;
+pub use user_call::{concrete_function, runs_statements};
+pub use volatility::{changes, may_change};
+pub use walk::{same as same_expr, same_over};
+
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
+use crate::info::SessionInfo;
+use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
+use crate::parse::{self, Statement};
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+use scope::{Clause, Level};
+use sqlparser::ast;
+use std::cell::{OnceCell, RefCell};
+use std::sync::Arc;
+use stored::Naming;
+
+/// What binding needs to know of its session.
+pub struct BindContext<'a> {
+    pub catalog: &'a CatalogSnapshot,
+    /// Schemas to look for unqualified names in, without the implicit `pg_catalog`.
+    pub search_path: &'a [Oid],
+    pub session: &'a SessionInfo,
+    pub params: &'a mut ParamTypes,
+}
+
+/// Types of `$n`: declared by the client, or found by the first use that tells.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ParamTypes {
+    types: Vec<Oid>,
+    /// What they are called: the variables of PL/pgSQL.
+    names: Vec<NamedParam>,
+    conflict: NameConflict,
+    /// The collations of the first parameters; only linguistic ones count.
+    collations: Vec<Oid>,
+}
+
+/// What a name means that is a parameter's and a column's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum NameConflict {
+    #[default]
+    Refused,
+    Column,
+    Variable,
+}
+
+/// What the parameter is called that holds the rows of REFERENCING … TABLE: no variable has a blank in its name.
+pub fn changed_rows(table: &str) -> String {
+    format!("table {table}")
+}
+
+/// A parameter that a statement may also find by name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedParam {
+    pub name: String,
+    /// A field of the record of that name; `None`: the variable itself.
+    pub field: Option<String>,
+    /// Which variable it belongs to: an inner one hides all of an outer one of its name.
+    pub of: u16,
+    pub ty: Oid,
+}
+
+impl ParamTypes {
+    /// Types as a client declared them; `Oid::NONE` and `unknown` leave the type open.
+    pub fn declared(types: &[Oid]) -> ParamTypes {
+        let types = types.iter().map(|t| if *t == Oid::UNKNOWN { Oid::NONE } else { *t }).collect();
+        ParamTypes { types, ..Default::default() }
+    }
+
+    /// Parameters that a statement may also find by name.
+    pub fn named(params: Vec<NamedParam>) -> ParamTypes {
+        let types = params.iter().map(|param| param.ty).collect();
+        ParamTypes { types, names: params, ..Default::default() }
+    }
+
+    /// The arguments of a function in SQL: columns go before those of their names.
+    pub fn behind_columns(self) -> ParamTypes {
+        ParamTypes { conflict: NameConflict::Column, ..self }
+    }
+
+    pub fn before_columns(self) -> ParamTypes {
+        ParamTypes { conflict: NameConflict::Variable, ..self }
+    }
+
+    /// The newest variable of that name.
+    fn find(&self, name: &str) -> Option<u16> {
+        if name.is_empty() {
+            return None;
+        }
+        let found = self.names.iter().rposition(|param| param.field.is_none() && param.name == name)?;
+        u16::try_from(found + 1).ok()
+    }
+
+    /// The changed rows that a trigger's function knows by that name, an array.
+    fn finds_changed_rows(&self, name: &str) -> bool {
+        self.find(&changed_rows(name)).is_some()
+    }
+
+    /// The fields of a variable, each with its own parameter.
+    fn fields(&self, variable: u16) -> impl Iterator<Item = (&str, u16)> {
+        let of = self.names.get(usize::from(variable) - 1).map(|param| param.of);
+        let numbered = (1..).zip(&self.names).filter(move |(_, param)| Some(param.of) == of);
+        numbered.filter_map(|(n, param)| Some((param.field.as_deref()?, n)))
+    }
+
+    /// The type of parameter `n` (from 1), `Oid::UNKNOWN` while it is open.
+    fn get(&mut self, n: u16) -> Oid {
+        let at = usize::from(n) - 1;
+        if self.types.len() <= at {
+            self.types.resize(at + 1, Oid::NONE);
+        }
+        if self.types[at] == Oid::NONE { Oid::UNKNOWN } else { self.types[at] }
+    }
+
+    /// The types after binding, in order.
+    pub fn types(&self) -> &[Oid] {
+        &self.types
+    }
+
+    /// Fails with 42P18 when a parameter's type is still open.
+    fn check(&self) -> Result<()> {
+        match self.types.iter().position(|t| *t == Oid::NONE) {
+            Some(at) => Err(SqlError::new(
+                SqlState::INDETERMINATE_DATATYPE,
+                format!("could not determine data type of parameter ${}", at + 1),
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Binds one statement of the bindable kind.
+///
+/// Errors carry PostgreSQL's SQLSTATE, message, hint and the byte offset in the query string.
+pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
+    let parse::Body::Bindable(tree) = &statement.body else {
+        return Err(SqlError::internal("only queries and modifications are bound"));
+    };
+    let mut params = std::mem::take(cx.params);
+    let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
+    let bound = parse::with_deep_stack(statement.nesting, || {
+        let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
+        binder.statement(tree)
+    });
+    let checked = bound.and_then(|bound| {
+        check_open_params(&bound, &params)?;
+        params.check().map(|()| bound)
+    });
+    *cx.params = params;
+    checked
+}
+
+/// A parameter whose type was found only after a use that had no type for it: PostgreSQL refuses it.
+fn check_open_params(bound: &Bound, params: &ParamTypes) -> Result<()> {
+    let mut open = None;
+    let mut look = |e: &Expr| {
+        e.walk(&mut |e| {
+            if let ExprKind::Param(n) = e.kind
+                && e.ty.oid == Oid::UNKNOWN
+                && params.types.get(usize::from(n) - 1).is_some_and(|ty| *ty != Oid::NONE)
+            {
+                open.get_or_insert((n, e.at));
+            }
+        });
+    };
+    match bound {
+        Bound::Query(query) => query.for_each_query(0, &mut |query, _| query.for_each_expr(&mut look)),
+        Bound::Modify(modify) => {
+            modify.for_each_expr(&mut look);
+            modify.for_each_query(0, &mut |query, _| query.for_each_expr(&mut look));
+        }
+    }
+    match open {
+        None => Ok(()),
+        Some((n, at)) => {
+            let message = format!("could not determine data type of parameter ${n}");
+            Err(coerce::place(SqlError::new(SqlState::AMBIGUOUS_PARAMETER, message), at))
+        }
+    }
+}
+
+/// Binds an expression kept as SQL text: a default, CHECK, index or generated expression. Columns
+/// are those of `table` as range 0; `want` is the type to assign to, if any.
+pub fn bind_expr_text(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    parse::with_expression(text, |tree| {
+        let (binder, expr) = over_table(cx, text, tree, table, Naming::Kept(&[]))?;
+        settled(binder, expr, want)
+    })
+}
+
+/// As `bind_expr_text`, for an expression already parsed out of `text`.
+pub fn bind_expr(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    tree: &ast::Expr,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    let (binder, expr) = over_table(cx, text, tree, table, Naming::Current)?;
+    settled(binder, expr, want)
+}
+
+/// As `bind_with_calls`, for an expression that is shown and not computed.
+pub(crate) fn bind_shown(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    parse::with_expression(text, |tree| {
+        let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+        let (binder, expr) =
+            expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
+        settled(binder, expr, want)
+    })
+}
+
+/// As `bind_expr_text`, but the user's functions are called where their bodies would stand.
+pub fn bind_with_calls(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    parse::with_expression(text, |tree| {
+        let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
+        settled(binder, expr, want)
+    })
+}
+
+/// The user's functions that a kept expression calls, each with the place of its name.
+pub fn functions_called(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+) -> Result<Vec<(usize, Oid)>> {
+    parse::with_expression(text, |tree| {
+        let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
+        match binder.names {
+            Naming::Noted(noted) => Ok(noted.into_inner().functions),
+            _ => Err(SqlError::internal("names not noted")),
+        }
+    })
+}
+
+fn settled(mut binder: Binder<'_>, expr: Expr, want: Option<TypeRef>) -> Result<Expr> {
+    match want {
+        Some(want) => binder.assign(expr, want, None),
+        None => Ok(binder.unknown_to_text(expr)),
+    }
+}
+
+fn over_table<'c>(
+    cx: &'c mut BindContext<'_>,
+    text: &'c str,
+    tree: &ast::Expr,
+    table: Option<&TableDescriptor>,
+    names: Naming<'c>,
+) -> Result<(Binder<'c>, Expr)> {
+    let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+    binder.names = names;
+    expr_over(binder, tree, table)
+}
+
+fn expr_over<'c>(
+    mut binder: Binder<'c>,
+    tree: &ast::Expr,
+    table: Option<&TableDescriptor>,
+) -> Result<(Binder<'c>, Expr)> {
+    binder.push_level();
+    if let Some(table) = table {
+        binder.add_own_table(table)?;
+    }
+    let expr = binder.expr_in(Clause::Default, tree)?;
+    Ok((binder, expr))
+}
+
+/// A condition that the catalog keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kept {
+    /// A CHECK.
+    Check,
+    /// The WHERE of an index.
+    Predicate,
+}
+
+/// Binds a condition over the columns of a table: 42804 when it is none, 0A000 with a subquery in it.
+pub fn bind_condition(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: &TableDescriptor,
+    kept: Kept,
+) -> Result<Expr> {
+    let (clause, place) = match kept {
+        Kept::Check => ("CHECK", "check constraint"),
+        Kept::Predicate => ("WHERE", "index predicate"),
+    };
+    parse::with_expression(text, |tree| {
+        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::Kept(&[]))?;
+        let mut has_subquery = false;
+        expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
+        if has_subquery {
+            let message = format!("cannot use subquery in {place}");
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        binder.boolean(expr, clause)
+    })
+}
+
+/// Binds an expression that the catalog keeps and that means the same to every session: a column of
+/// an index, or its predicate.
+pub fn bind_stored_expr(
+    catalog: &CatalogSnapshot,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    neutrally(catalog, table, |cx| bind_expr_text(cx, text, table, want))
+}
+
+/// As `bind_shown`, with the same meaning to every session.
+pub(crate) fn bind_stored_shown(
+    catalog: &CatalogSnapshot,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    want: Option<TypeRef>,
+) -> Result<Expr> {
+    neutrally(catalog, table, |cx| bind_shown(cx, text, table, want))
+}
+
+/// As `bind_condition`, with the same meaning to every session.
+pub fn bind_stored_condition(
+    catalog: &CatalogSnapshot,
+    text: &str,
+    table: &TableDescriptor,
+    kept: Kept,
+) -> Result<Expr> {
+    neutrally(catalog, Some(table), |cx| bind_condition(cx, text, table, kept))
+}
+
+/// A stored query as it is to every session, without policies.
+pub fn bind_view_neutrally(catalog: &CatalogSnapshot, query: &StoredQuery) -> Result<Query> {
+    neutrally(catalog, None, |cx| bind_view_unread(cx, query))
+}
+
+fn neutrally<T>(
+    catalog: &CatalogSnapshot,
+    table: Option<&TableDescriptor>,
+    bind: impl FnOnce(&mut BindContext<'_>) -> Result<T>,
+) -> Result<T> {
+    let session = SessionInfo::neutral();
+    let search_path: Vec<Oid> = table.map(|t| t.schema).into_iter().chain([Oid::PUBLIC]).collect();
+    let mut params = ParamTypes::default();
+    bind(&mut BindContext { catalog, search_path: &search_path, session: &session, params: &mut params })
+}
+
+/// An operator between two values of one type: the first columns of ranges 0 and 1.
+pub fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) -> Result<Expr> {
+    let value = |range| {
+        let column = ColumnRef { levels_up: 0, range: FromIndex(range), column: 1 };
+        Expr::new(ExprKind::Column(column), ty)
+    };
+    neutrally(catalog, None, |cx| {
+        let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "");
+        binder.operator(name, value(0), value(1), None)
+    })
+}
+
+/// `$1` assigned to another type; `None`: no cast is for that.
+pub fn bind_assignment(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    from: Oid,
+    to: TypeRef,
+) -> Result<Option<Expr>> {
+    let mut params = ParamTypes::declared(&[from]);
+    let mut binder = Binder::new(catalog, &session.search_path, session, &mut params, "");
+    binder.push_level();
+    let value = Expr::new(ExprKind::Param(1), binder.ty(from));
+    let can = binder.can_coerce(from, to.oid, crate::registry::CastContext::Assignment);
+    can.then(|| binder.assign(value, to, None)).transpose()
+}
+
+/// Binds the WHEN of a trigger to be shown or searched, with its calls as written: `old` is range 0, `new` range 1.
+pub fn bind_trigger_condition(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    text: &str,
+) -> Result<Expr> {
+    let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, Naming::Shown);
+    let query = parse::with_expression(text, bind)?;
+    let only = query.targets.into_iter().next();
+    only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a condition went away"))
+}
+
+/// The WHEN of a trigger as what a query over `old` (range 0) and `new` (range 1) answers.
+pub fn trigger_condition(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    text: &str,
+    tree: &ast::Expr,
+    role: Oid,
+) -> Result<Query> {
+    over_change(catalog, table, text, tree, role, Naming::Kept(&[]))
+}
+
+fn over_change(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    text: &str,
+    tree: &ast::Expr,
+    role: Oid,
+    names: Naming<'static>,
+) -> Result<Query> {
+    let session = SessionInfo { role, ..SessionInfo::neutral() };
+    let search_path = [table.schema, Oid::PUBLIC];
+    let mut params = ParamTypes::default();
+    let mut binder = Binder::new(catalog, &search_path, &session, &mut params, text);
+    binder.as_written = matches!(names, Naming::Shown);
+    binder.names = names;
+    binder.push_level();
+    let descriptor = Arc::new(Descriptor::Table(table.clone()));
+    binder.add_table(&descriptor, "old".to_owned(), false)?;
+    binder.add_table(&descriptor, "new".to_owned(), false)?;
+    let expr = binder.condition(Clause::TriggerWhen, "WHEN", tree)?;
+    let mut subquery = None;
+    expr.walk(&mut |e| {
+        if matches!(e.kind, ExprKind::Subquery(_)) {
+            subquery.get_or_insert(e.at);
+        }
+    });
+    if let Some(at) = subquery {
+        let message = "cannot use subquery in trigger WHEN condition";
+        return Err(coerce::place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
+    }
+    let ranges = std::mem::take(&mut binder.level().query.ranges);
+    Ok(Query { ranges, targets: vec![Target::of(expr)], ..Query::default() })
+}
+
+/// The type that a type name means.
+pub fn resolve_type(cx: &mut BindContext<'_>, name: &ast::DataType) -> Result<TypeRef> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").type_name(name)
+}
+
+/// The type of `table.column`.
+pub fn resolve_column_type(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> Result<TypeRef> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").column_type(name)
+}
+
+/// The relation that a name means: 42P01 with the name's place when there is none.
+pub fn resolve_relation(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> Result<Arc<Descriptor>> {
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").relation(name)
+}
+
+/// As `resolve_relation`, for the parts of a name.
+pub fn relation_named(cx: &mut BindContext<'_>, name: &[String]) -> Result<Arc<Descriptor>> {
+    let parts: Vec<&str> = name.iter().map(String::as_str).collect();
+    Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").relation_named(&parts, None)
+}
+
+struct Binder<'a> {
+    catalog: &'a CatalogSnapshot,
+    search_path: &'a [Oid],
+    session: &'a SessionInfo,
+    params: &'a mut ParamTypes,
+    text: &'a str,
+    levels: Vec<Level>,
+    clause: Clause,
+    /// Where the binder is that a recursive reference may not stand.
+    working_in: Option<&'static str>,
+    names: Naming<'a>,
+    /// Those at the end of `text`, parsed on first use.
+    bindings: OnceCell<Bindings>,
+    /// The tree is for its text alone: calls have the arguments that were written.
+    as_written: bool,
+    /// The tree is that of a definition and does not run: no policy is a part of it.
+    is_unread: bool,
+    /// Whose row security counts: that of the session's role, or of a view's owner.
+    role: Oid,
+    /// The tables whose policies are being bound, and the views whose queries are.
+    guarded: Vec<Oid>,
+    bodies: inline::Bodies,
+}
+
+impl<'a> Binder<'a> {
+    fn new(
+        catalog: &'a CatalogSnapshot,
+        search_path: &'a [Oid],
+        session: &'a SessionInfo,
+        params: &'a mut ParamTypes,
+        text: &'a str,
+    ) -> Binder<'a> {
+        Binder {
+            catalog,
+            search_path,
+            session,
+            params,
+            text,
+            levels: Vec::new(),
+            clause: Clause::Select,
+            working_in: None,
+            names: Naming::Current,
+            bindings: OnceCell::new(),
+            as_written: false,
+            is_unread: false,
+            role: session.role,
+            guarded: Vec::new(),
+            bodies: inline::Bodies::default(),
+        }
+    }
+
+    fn statement(&mut self, tree: &ast::Statement) -> Result<Bound> {
+        match tree {
+            ast::Statement::Query(query) => match &*query.body {
+                ast::SetExpr::Insert(inner)
+                | ast::SetExpr::Update(inner)
+                | ast::SetExpr::Delete(inner)
+                | ast::SetExpr::Merge(inner) => {
+                    self.modify_with(inner, query.with.as_ref()).map(Bound::Modify)
+                }
+                _ => {
+                    let mut bound = self.query(query)?;
+                    self.finish_unknown_targets(&mut bound);
+                    Ok(Bound::Query(bound))
+                }
+            },
+            other => self.modify_with(other, None).map(Bound::Modify),
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The bodies of the user's functions as programs, and which of them only compute: those may stand in definitions, where no
+//! session is at hand to run a statement.
+
+use super::is_polymorphic;
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::ir::{Expr, ExprKind, rewrite};
+use crate::parse::lexer::tokens;
+use crate::parse::parse_function;
+use crate::parse::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
+use crate::registry::{ProcRow, Registry, Volatility};
+use crate::types::TypeRef;
+use crate::words::FunctionLanguage;
+use crate::{Oid, Result};
+use sqlparser::tokenizer::Token;
+
+/// What the function of a trigger is given.
+const OF_TRIGGERS: [&str; 12] = [
+    "new",
+    "old",
+    "tg_name",
+    "tg_when",
+    "tg_level",
+    "tg_op",
+    "tg_relid",
+    "tg_relname",
+    "tg_table_name",
+    "tg_table_schema",
+    "tg_nargs",
+    "tg_argv",
+];
+
+/// How the names of volatile functions begin whose calls change nothing that anybody could rely on.
+const WITHOUT_TRACE: [&str; 5] = ["clock_timestamp", "gen_random_", "random", "timeofday", "uuid_generate_"];
+
+/// Words behind the first that make a query more than an expression.
+const OF_QUERIES: [&str; 9] =
+    ["select", "values", "table", "where", "group", "having", "limit", "union", "over"];
+
+/// PostgreSQL's letter of the mode, the name and the type of each variable that `$n` finds.
+pub fn parameters(function: &FunctionDescriptor) -> Vec<(char, &str, TypeRef)> {
+    match function.language {
+        FunctionLanguage::PlPgSql => {
+            function.parameters().into_iter().map(|(mode, name, ty, _)| (mode, name, ty)).collect()
+        }
+        _ => function.args.iter().map(|arg| ('i', arg.name.as_str(), arg.ty)).collect(),
+    }
+}
+
+pub fn gives(function: &FunctionDescriptor) -> Gives {
+    match (function.returns_set, function.columns.is_empty()) {
+        (true, true) => Gives::Set,
+        (true, false) => Gives::SetOfOuts,
+        (false, false) => Gives::Outs,
+        _ if function.is_procedure => Gives::Procedure,
+        _ if function.returns.oid == Oid::VOID => Gives::Void,
+        _ if function.returns.oid == Oid::TRIGGER => Gives::Trigger,
+        _ => Gives::Value,
+    }
+}
+
+/// Reads the body of a function.
+pub fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Program> {
+    let mut given: Vec<&str> = parameters(function).into_iter().map(|(_, name, _)| name).collect();
+    let (numbered, gives) = (given.len(), gives(function));
+    if gives == Gives::Trigger {
+        given.extend(OF_TRIGGERS);
+    } else if is_polymorphic(function.returns.oid) {
+        given.push("$0");
+    }
+    parse_function(
+        function.language,
+        &function.body,
+        &Header { name: &function.name, given, numbered, gives, reading },
+    )
+}
+
+/// Whether a built-in function needs its statement.
+pub fn leaves_trace(row: &ProcRow) -> bool {
+    let is_harmless = || WITHOUT_TRACE.iter().any(|name| row.name.starts_with(name));
+    row.oid.runs_statements() || row.volatility == Volatility::Volatile && !is_harmless()
+}
+
+/// Whether a value takes more than computing, in the functions that it calls too.
+pub fn needs_session(catalog: &CatalogSnapshot, value: &Expr) -> bool {
+    rewrite::any(value, &|e| match &e.kind {
+        ExprKind::Subquery(_) => true,
+        ExprKind::Call { function, .. } => match catalog.function(*function) {
+            Some(function) => !only_computes(catalog, function),
+            None => function.runs_statements(),
+        },
+        _ => false,
+    })
+}
+
+/// Whether the words of a body show that it runs no statement, nor does any function of a name that it calls.
+pub(super) fn only_computes(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> bool {
+    let (mut seen, mut next) = (vec![function], 0);
+    while let Some(function) = seen.get(next) {
+        let Some(called) = names_called(function) else { return false };
+        for name in called {
+            if Registry::get().procs_named(&name).iter().any(|row| leaves_trace(row) || row.returns_set) {
+                return false;
+            }
+            for other in
+                catalog.functions_of_name(&name).into_iter().filter(|other| other.constructor_of.is_none())
+            {
+                if seen.iter().all(|known| known.oid != other.oid) {
+                    seen.push(other);
+                }
+            }
+        }
+        next += 1;
+    }
+    true
+}
+
+/// The names before parentheses in a body that has nothing but expressions.
+fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
+    let program = program_of(function, Reading::ToRun)
+        .ok()
+        .filter(|_| !function.returns_set && !function.has_own_session())?;
+    let is_value = |op: &Op| match op {
+        Op::Command(Command::Run { source: Source::Query(_), into: Some(_) }) => true,
+        Op::Command(command) => matches!(command, Command::Perform(_) | Command::Answer(_)),
+        _ => true,
+    };
+    if !program.code.iter().all(|instruction| is_value(&instruction.op)) {
+        return None;
+    }
+    let mut called = vec![];
+    for piece in &program.pieces {
+        let tokens = tokens(&piece.text).ok()?;
+        let (mut depth, mut before) = (0_i32, "");
+        for (at, token) in tokens.iter().enumerate() {
+            let word = match &token.token {
+                Token::Word(word) => word.value.as_str(),
+                _ => "",
+            };
+            let has_from = word == "from" && depth == 0 && before != "distinct";
+            if has_from || (at == 0 && word != "select") || (at > 0 && OF_QUERIES.contains(&word)) {
+                return None;
+            }
+            match token.token {
+                Token::LParen => {
+                    depth += 1;
+                    called.push(before.to_owned());
+                }
+                Token::RParen => depth -= 1,
+                _ => {}
+            }
+            before = word;
+        }
+    }
+    Some(called)
+}

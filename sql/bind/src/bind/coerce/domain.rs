@@ -1,0 +1,151 @@
+//! Domains in expressions. A bound value has the base type; where the domain matters, it is traced to the value's source.
+
+use crate::Oid;
+use crate::bind::Binder;
+use crate::bind::collation::output_type;
+use crate::bind::resolve::{Candidate, Found, Routine};
+use crate::bind::scope::Clause;
+use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
+use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind};
+use crate::types::TypeRef;
+
+/// The queries around an expression, innermost last.
+struct DomainTrace<'q> {
+    catalog: &'q CatalogSnapshot,
+    queries: Vec<&'q Query>,
+}
+
+impl<'q> DomainTrace<'q> {
+    fn of(&self, value: &'q Expr) -> Option<Oid> {
+        let catalog = self.catalog;
+        let declared = match &value.kind {
+            ExprKind::Cast { kind: CastKind::Domain(domain), .. } => *domain,
+            ExprKind::Column(column) => self.of_column(*column)?,
+            ExprKind::Collate { arg } => self.of(arg)?,
+            ExprKind::Subscript { arg, .. } if arg.ty.oid != value.ty.oid => {
+                catalog.user_array_element(arg.ty.oid)?
+            }
+            ExprKind::Field { arg, field } => {
+                catalog.row_shape(arg.ty.oid)?.fields.get(position(*field)?)?.ty.oid
+            }
+            ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => {
+                catalog.function(*function)?.returns.oid
+            }
+            ExprKind::Coalesce(args) | ExprKind::MinMax { args, .. } => {
+                common(args.iter().map(|arg| self.of(arg)))?
+            }
+            ExprKind::Case { arms, otherwise: Some(otherwise), .. } => {
+                common(arms.iter().map(|(_, result)| self.of(result)).chain([self.of(otherwise)]))?
+            }
+            ExprKind::Subquery(subquery) if matches!(subquery.kind, SubqueryKind::Scalar) => {
+                self.of_output(self.queries.len(), &subquery.query, 0)?
+            }
+            _ => return None,
+        };
+        catalog.domain(declared).map(|_| declared)
+    }
+
+    fn of_column(&self, column: ColumnRef) -> Option<Oid> {
+        let depth = self.queries.len().checked_sub(column.levels_up.into())?;
+        let (query, at) = (*self.queries[..depth].last()?, position(column.column)?);
+        if let Some(sides) = &query.set_op {
+            return common(
+                [&sides.left, &sides.right].into_iter().map(|side| self.of_output(depth, side, at)),
+            );
+        }
+        match &query.ranges.get(column.range.0 as usize)?.kind {
+            FromKind::Table(table) | FromKind::Family(table) => {
+                let Descriptor::Table(table) = &**table else { return None };
+                Some(table.columns.get(at)?.ty.oid)
+            }
+            FromKind::Subquery { query, .. } => self.of_output(depth, query, at),
+            FromKind::Cte { levels_up, index } => {
+                let depth = depth.checked_sub((*levels_up).into())?;
+                let owner = *self.queries[..depth].last()?;
+                let CteBody::Query(body) = &owner.ctes.get(*index as usize)?.body else { return None };
+                self.of_output(depth, body, at)
+            }
+            _ => None,
+        }
+    }
+
+    /// Of an output of a query that stands inside the first `depth` queries.
+    fn of_output(&self, depth: usize, query: &'q Query, at: usize) -> Option<Oid> {
+        if let Some(Descriptor::View(view)) = query.view.as_deref() {
+            return Some(view.columns.get(at)?.ty.oid);
+        }
+        let queries = self.queries[..depth].iter().copied().chain([query]).collect();
+        DomainTrace { catalog: self.catalog, queries }.of(&query.targets.get(at)?.expr)
+    }
+}
+
+fn position(number: i16) -> Option<usize> {
+    usize::try_from(number - 1).ok()
+}
+
+fn common(mut domains: impl Iterator<Item = Option<Oid>>) -> Option<Oid> {
+    domains.next()?.filter(|first| domains.all(|other| other == Some(*first)))
+}
+
+impl<'a> Binder<'a> {
+    pub(in crate::bind) fn domain_of(&self, value: &Expr) -> Option<Oid> {
+        let queries = self.levels.iter().map(|level| &level.query).collect();
+        DomainTrace { catalog: self.catalog, queries }.of(value)
+    }
+
+    /// Marks a value in a select list that was cast from its domain to the base type, which ends the trace.
+    pub(in crate::bind) fn with_base_cast(&self, value: Expr) -> Expr {
+        let is_output = matches!(self.clause, Clause::Select | Clause::Returning);
+        if !is_output || self.is_kept() && !self.as_written || self.domain_of(&value).is_none() {
+            return value;
+        }
+        let (ty, at) = (value.ty, value.at);
+        Expr::new(ExprKind::Cast { kind: CastKind::Relabel, arg: Box::new(value), explicit: true }, ty)
+            .with_at(at)
+    }
+
+    /// Among functions that differ only in domains, the one for the arguments' domains, or else for the base types.
+    pub(in crate::bind) fn overload_by_domain(
+        &self,
+        found: Found<Routine<'a>>,
+        values: &[Expr],
+    ) -> Found<Routine<'a>> {
+        let Found::Function(Candidate { row: Routine::User(first), ref args, variadic: 0, defaulted }) =
+            found
+        else {
+            return found;
+        };
+        let mut overloads = self.user_functions(&[first.schema], &first.name, values.len(), false);
+        overloads.retain(|other| other.args == *args && (other.variadic, other.defaulted) == (0, defaulted));
+        if overloads.len() < 2 {
+            return found;
+        }
+        let declared: Vec<Oid> =
+            values.iter().map(|value| self.domain_of(value).unwrap_or(value.ty.oid)).collect();
+        let misses = |function: &FunctionDescriptor, types: &[Oid]| {
+            function.args.iter().zip(types).filter(|(arg, ty)| arg.ty.oid != **ty).count()
+        };
+        let best =
+            overloads.into_iter().min_by_key(|c| (misses(c.row, &declared) > 0, misses(c.row, &c.args)));
+        best.map_or(found, |best| Found::Function(best.of(Routine::User)))
+    }
+}
+
+/// The value below the mark of `with_base_cast`.
+pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
+    match &value.kind {
+        ExprKind::Cast { kind: CastKind::Relabel, arg, explicit: true } if arg.ty == value.ty => arg,
+        _ => value,
+    }
+}
+
+/// The type of a view's or table's column that is made of one of a query's outputs.
+pub fn declared_type(query: &Query, output: &Expr, catalog: &CatalogSnapshot) -> TypeRef {
+    let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![query] });
+    let Some(domain) = trace.of(output).map(TypeRef::of) else { return ty };
+    if catalog.base_type(domain).collation == ty.collation {
+        domain
+    } else {
+        TypeRef { collation: ty.collation, ..domain }
+    }
+}

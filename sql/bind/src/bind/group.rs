@@ -1,0 +1,357 @@
+//! GROUP BY and HAVING: grouping expressions, and the check that all else is aggregated.
+//! `split`: grouped values that subqueries read.
+
+mod split;
+
+use super::Binder;
+use super::aggregate::{aggregate_level, find_aggregate};
+use super::coerce::place;
+use super::scope::Clause;
+use super::walk::{children, find, has_subquery, same, walk_deep};
+use crate::catalog::Descriptor;
+use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
+use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::{self, GroupByExpr};
+use std::collections::BTreeSet;
+
+impl Binder<'_> {
+    pub(super) fn group_by(&mut self, clause: &GroupByExpr) -> Result<()> {
+        let GroupByExpr::Expressions(keys, modifiers) = clause else {
+            return Err(SqlError::not_built("GROUP BY ALL"));
+        };
+        if !modifiers.is_empty() {
+            return Err(SqlError::not_built("GROUP BY with a modifier"));
+        }
+        let mut sets: Vec<Vec<u32>> = vec![Vec::new()];
+        let mut grouping = false;
+        let is_mark = |key: &ast::Expr| matches!(key, ast::Expr::Identifier(name) if mark_of(name) == Some(DISTINCT_SETS));
+        let distinct = keys.first().is_some_and(is_mark);
+        let keys = &keys[usize::from(distinct)..];
+        for key in keys {
+            let alternatives = match key {
+                ast::Expr::GroupingSets(lists) => {
+                    grouping = true;
+                    let mut all = Vec::with_capacity(lists.len());
+                    for list in lists {
+                        match list.as_slice() {
+                            [only] if is_nested(only) => all.extend(self.alternatives(only)?),
+                            _ => all.push(self.group_keys(list)?),
+                        }
+                    }
+                    all
+                }
+                other => {
+                    grouping |= is_nested(other);
+                    self.alternatives(other)?
+                }
+            };
+            sets = sets
+                .iter()
+                .flat_map(|set| alternatives.iter().map(move |more| [set.as_slice(), more].concat()))
+                .collect();
+            if sets.len() > 4096 {
+                return Err(SqlError::new(
+                    SqlState::STATEMENT_TOO_COMPLEX,
+                    "too many grouping sets present (maximum 4096)",
+                ));
+            }
+        }
+        if distinct {
+            let mut seen: Vec<Vec<u32>> = Vec::with_capacity(sets.len());
+            sets.retain(|set| {
+                let mut sorted = set.clone();
+                sorted.sort_unstable();
+                sorted.dedup();
+                let new = !seen.contains(&sorted);
+                seen.push(sorted);
+                new
+            });
+        }
+        let level = self.level();
+        if grouping {
+            level.query.grouping_sets = Some(sets);
+        }
+        if !keys.is_empty() {
+            level.query.aggregated = true;
+        }
+        Ok(())
+    }
+
+    /// The sets that one item of GROUP BY stands for.
+    fn alternatives(&mut self, key: &ast::Expr) -> Result<Vec<Vec<u32>>> {
+        let parts = |binder: &mut Self, lists: &[Vec<ast::Expr>]| {
+            lists.iter().map(|l| binder.group_keys(l)).collect::<Result<Vec<_>>>()
+        };
+        match key {
+            ast::Expr::Rollup(lists) => {
+                let parts = parts(self, lists)?;
+                Ok((0..=parts.len()).rev().map(|n| parts[..n].concat()).collect())
+            }
+            ast::Expr::Cube(lists) => {
+                let parts = parts(self, lists)?;
+                if parts.len() > 12 {
+                    let message = "CUBE is limited to 12 elements";
+                    return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+                }
+                Ok(cube(&parts))
+            }
+            // Among GROUPING SETS the crate reads them as calls.
+            ast::Expr::Function(call) if is_nested(key) => {
+                let lists = arguments_of(call);
+                let name = call.name.to_string();
+                let same = if name == "cube" { ast::Expr::Cube(lists) } else { ast::Expr::Rollup(lists) };
+                self.alternatives(&same)
+            }
+            ast::Expr::Tuple(list) => Ok(vec![self.group_keys(list)?]),
+            other => Ok(vec![self.group_keys(std::slice::from_ref(other))?]),
+        }
+    }
+
+    /// Positions in the GROUP BY list of these keys, which they join.
+    fn group_keys(&mut self, keys: &[ast::Expr]) -> Result<Vec<u32>> {
+        let mut positions = Vec::with_capacity(keys.len());
+        for key in keys {
+            if let Some(list) = enclosed_keys(key) {
+                positions.extend(self.group_keys(list)?);
+                continue;
+            }
+            let expr = match self.output(key, "GROUP BY", false)? {
+                Some(expr) => expr,
+                None => self.input_key(Clause::GroupBy, key)?,
+            };
+            if let Some(found) = find_aggregate(&expr, 0) {
+                let message = "aggregate functions are not allowed in GROUP BY";
+                return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), found.at));
+            }
+            if let Some(found) = find(&expr, &|e| matches!(e.kind, ExprKind::Window(_))) {
+                let message = "window functions are not allowed in GROUP BY";
+                return Err(place(SqlError::new(SqlState::WINDOWING_ERROR, message), found.at));
+            }
+            let groups = &mut self.level().query.group_by;
+            let known = groups.iter().position(|g| same(g, &expr));
+            positions.push(known.unwrap_or(groups.len()) as u32);
+            if known.is_none() {
+                groups.push(expr);
+            }
+        }
+        Ok(positions)
+    }
+
+    /// In an aggregating query, every column outside aggregates must be grouped by.
+    pub(super) fn check_grouping(&mut self) -> Result<()> {
+        let level = self.level();
+        let query = &mut level.query;
+        query.aggregated |= level.has_aggregates || query.having.is_some();
+        if !query.aggregated {
+            return Ok(());
+        }
+        let (has_aggregates, is_stored) = (self.level().has_aggregates, self.is_kept());
+        let query = &self.level().query;
+        check_grouping_calls(query)?;
+        if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, FromKind::WorkTable { .. })) {
+            let message = "aggregate functions are not allowed in a recursive query's recursive term";
+            let is_aggregate = |e: &Expr| matches!(e.kind, ExprKind::Aggregate(_));
+            let at = query.targets.iter().find_map(|t| find(&t.expr, &is_aggregate)).and_then(|e| e.at);
+            return Err(place(SqlError::new(SqlState::INVALID_RECURSION, message), at));
+        }
+        // A stored definition was checked when it was created, and stays valid.
+        let distinct_on = match &query.distinct {
+            Distinct::On(keys) if !is_stored => keys.as_slice(),
+            _ => &[],
+        };
+        for expr in over_groups(query).chain(distinct_on) {
+            if let Some((column, at)) = ungrouped(expr, query, &mut |_| {}) {
+                let name = column_label(column, query);
+                let message = format!(
+                    "column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"
+                );
+                return Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
+            }
+            if !is_stored && has_subquery(expr) {
+                check_subqueries(expr, query)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy stands outside of
+    /// subqueries.
+    pub(super) fn finish_grouping(&mut self) -> Result<()> {
+        if self.as_written || !self.level().query.aggregated {
+            return Ok(());
+        }
+        let level = self.level();
+        let query = &mut level.query;
+        // A grouping set nulls a key in subqueries too, but not every constant that equals a key.
+        let has_hidden_keys = query.grouping_sets.is_some()
+            && (over_groups(query).any(has_subquery) || query.group_by.iter().any(is_constant));
+        if level.has_aggregates_in_subqueries || has_hidden_keys {
+            return split::split(query);
+        }
+        let computed =
+            query.group_by.iter().filter(|key| !matches!(key.kind, ExprKind::Column(_) | ExprKind::Const(_)));
+        let keys: Vec<Expr> = computed.cloned().collect();
+        query.for_each_output(&mut |output| {
+            rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
+        })
+    }
+}
+
+/// Whether an expression reads no column.
+fn is_constant(e: &Expr) -> bool {
+    !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_)))
+}
+
+fn column_label(column: ColumnRef, query: &Query) -> String {
+    let entry = &query.ranges[column.range.0 as usize];
+    let name = entry.columns.iter().find(|c| c.number == column.column).map_or("*", |c| &c.name);
+    format!("{}.{name}", entry.alias)
+}
+
+/// The subqueries of an output may read only what has one value for the group.
+fn check_subqueries(output: &Expr, query: &Query) -> Result<()> {
+    let columns = split::ungrouped_columns(output, &query.group_by)?;
+    let Some((column, at)) = columns.into_iter().find(|(c, _)| grouped_key(*c, query).is_none()) else {
+        return Ok(());
+    };
+    let message =
+        format!("subquery uses ungrouped column \"{}\" from outer query", column_label(column, query));
+    Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at))
+}
+
+/// The expressions that are computed for each group.
+fn over_groups(query: &Query) -> impl Iterator<Item = &Expr> {
+    let outputs = query.targets.iter().map(|t| &t.expr);
+    let keys = query.order_by.iter().map(|k| &k.expr);
+    let windows =
+        query.windows.iter().flat_map(|w| w.partition_by.iter().chain(w.order_by.iter().map(|k| &k.expr)));
+    outputs.chain(&query.having).chain(keys).chain(windows)
+}
+
+/// The primary indexes thanks to which a query shows columns that it does not group by; not those of views in it.
+pub fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
+    let mut keys = BTreeSet::new();
+    let mut view_depth = None;
+    query.for_each_query(0, &mut |query, depth| {
+        view_depth = view_depth.filter(|view| depth > *view).or(query.view.as_ref().map(|_| depth));
+        if query.aggregated && view_depth.is_none() {
+            for expr in over_groups(query) {
+                ungrouped(expr, query, &mut |key| keys.extend([key]));
+            }
+        }
+    });
+    keys
+}
+
+/// GROUPING may ask for grouping expressions only.
+fn check_grouping_calls(query: &Query) -> Result<()> {
+    let mut stray = None;
+    for expr in over_groups(query) {
+        walk_deep(expr, &mut |e, depth| {
+            if let ExprKind::Grouping(args) = &e.kind
+                && aggregate_level(e) == Some(depth)
+            {
+                let unknown =
+                    args.iter().find(|arg| !query.group_by.iter().any(|g| split::is_key(arg, depth, g)));
+                stray = stray.or(unknown.map(|arg| arg.at));
+            }
+        });
+    }
+    match stray {
+        None => Ok(()),
+        Some(at) => {
+            let message = "arguments to GROUPING must be grouping expressions of the associated query level";
+            Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at))
+        }
+    }
+}
+
+/// Keys in parentheses are keys each, and no row.
+fn enclosed_keys(key: &ast::Expr) -> Option<&[ast::Expr]> {
+    match key {
+        ast::Expr::Tuple(list) => Some(list),
+        ast::Expr::Nested(inner) => enclosed_keys(inner),
+        _ => None,
+    }
+}
+
+/// ROLLUP and CUBE.
+fn is_nested(key: &ast::Expr) -> bool {
+    match key {
+        ast::Expr::Rollup(_) | ast::Expr::Cube(_) => true,
+        ast::Expr::Function(call) => match call.name.0.as_slice() {
+            [only] => only
+                .as_ident()
+                .is_some_and(|n| n.quote_style.is_none() && matches!(n.value.as_str(), "rollup" | "cube")),
+            _ => false,
+        },
+        _ => false,
+    }
+}
+
+/// The elements of a ROLLUP or CUBE that was read as a call.
+fn arguments_of(call: &ast::Function) -> Vec<Vec<ast::Expr>> {
+    let ast::FunctionArguments::List(list) = &call.args else { return Vec::new() };
+    let element = |arg: &ast::FunctionArg| match arg {
+        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(ast::Expr::Tuple(items))) => Some(items.clone()),
+        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(item)) => Some(vec![item.clone()]),
+        _ => None,
+    };
+    list.args.iter().filter_map(element).collect()
+}
+
+fn cube(parts: &[Vec<u32>]) -> Vec<Vec<u32>> {
+    let mut sets: Vec<Vec<u32>> = (0..1_usize << parts.len())
+        .map(|mask| {
+            let chosen = parts.iter().enumerate().filter(|(i, _)| mask >> i & 1 == 1);
+            chosen.flat_map(|(_, part)| part.iter().copied()).collect()
+        })
+        .collect();
+    sets.sort_by_key(|set| std::cmp::Reverse(set.len()));
+    sets
+}
+
+/// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` hears of the
+/// primary indexes that excuse one.
+fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(ColumnRef, Offset)> {
+    if query.group_by.iter().any(|g| same(g, expr)) {
+        return None;
+    }
+    match &expr.kind {
+        ExprKind::Aggregate(_) | ExprKind::Grouping(_) => None,
+        ExprKind::Column(c) if c.levels_up == 0 => {
+            let Some(key) = grouped_key(*c, query) else { return Some((*c, expr.at)) };
+            rely(key);
+            None
+        }
+        _ => children(expr).into_iter().find_map(|c| ungrouped(c, query, rely)),
+    }
+}
+
+/// A column depends on the groups when they hold its table's whole primary key: that key's index.
+fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
+    // Under row security a subquery stands for the table.
+    let (table, allowed) = match &query.ranges.get(column.range.0 as usize)?.kind {
+        FromKind::Subquery { query, .. } => (query.allowed_of()?, Some(query)),
+        other => (other.table()?, None),
+    };
+    let Descriptor::Table(table) = &**table else { return None };
+    let table_column = |number: i16| {
+        let Some(allowed) = allowed else { return Some(number) };
+        match allowed.targets.get(usize::try_from(number - 1).ok()?)?.expr.kind {
+            ExprKind::Column(c) => Some(c.column),
+            _ => None,
+        }
+    };
+    let grouped = |number: i16| {
+        (0_u32..).zip(&query.group_by).any(|(at, g)| {
+            let in_all_sets = query.grouping_sets.iter().flatten().all(|set| set.contains(&at));
+            in_all_sets
+                && matches!(&g.kind, ExprKind::Column(c)
+                if c.levels_up == 0 && c.range == column.range && table_column(c.column) == Some(number))
+        })
+    };
+    (!table.key_columns.is_empty() && table.key_columns.iter().all(|n| grouped(*n)))
+        .then_some(table.primary_key)
+}

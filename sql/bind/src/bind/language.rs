@@ -1,0 +1,258 @@
+//! Comparisons by language.
+//!
+//! Texts are kept by their bytes, which is the order of collation C. Under a collation with a language, `a < b` becomes
+//! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. Equality stays as it is: no built-in
+//! collation makes different texts equal. `passing` hands a collation to function bodies and regular expressions.
+
+mod passing;
+
+pub use passing::{call_collation, call_types};
+pub(super) use passing::{under_language, with_call_collation};
+
+use super::Binder;
+use super::aggregate::{AggregateShape, Callee};
+use super::coerce::place;
+use super::collation::Derived;
+use super::resolve::Candidate;
+use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
+use crate::kernels::regexp::takes_pattern;
+use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::Function;
+use std::slice::from_ref;
+
+/// `lower`, `upper`, `initcap`, and the functions of ILIKE and its negation, each with the one that takes a collation; max
+/// and min of texts with those of collation keys.
+const BY_LANGUAGE: [(Oid, Oid); 13] = [
+    (Oid(870), Oid(15032)),
+    (Oid(871), Oid(15033)),
+    (Oid(872), Oid(15034)),
+    (Oid(1633), Oid(15035)),
+    (Oid(1634), Oid(15036)),
+    (Oid(1635), Oid(15035)),
+    (Oid(1636), Oid(15036)),
+    (Oid(1660), Oid(15035)),
+    (Oid(1661), Oid(15036)),
+    (Oid(2129), Oid(15037)),
+    (Oid(2244), Oid(15037)),
+    (Oid(2145), Oid(15038)),
+    (Oid(2245), Oid(15038)),
+];
+
+/// The function as it was called, for one that takes a collation besides.
+pub(crate) fn without_collation(function: Oid) -> Oid {
+    BY_LANGUAGE.iter().find(|(_, by_language)| *by_language == function).map_or(function, |(plain, _)| *plain)
+}
+
+/// The collation, if it may sort otherwise than by bytes: one of the user's is asked when its keys are made.
+pub fn with_language(collation: Oid) -> Option<Oid> {
+    if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
+        return None;
+    }
+    if collation >= Oid::FIRST_USER {
+        return Some(collation);
+    }
+    Registry::get().collation(collation).filter(|row| row.locale.is_some()).map(|row| row.oid)
+}
+
+/// An operator with its operands, ready to be called.
+pub(super) struct Compared {
+    pub(super) function: Oid,
+    pub(super) operator: Oid,
+    pub(super) args: Vec<Expr>,
+}
+
+impl Binder<'_> {
+    /// An operator's function and operands as the operands' collation has them.
+    pub(super) fn compared(&self, row: &'static OperatorRow, args: Vec<Expr>) -> Result<Compared> {
+        let plain = |mut args: Vec<Expr>| {
+            if is_pattern_match(row) {
+                self.pass_collation(&mut args);
+            }
+            Ok(Compared { function: row.function, operator: row.oid, args })
+        };
+        if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
+            return plain(self.row_keys(args)?);
+        }
+        let by_language = BY_LANGUAGE.iter().find(|(function, _)| *function == row.function);
+        if !is_order(row) && by_language.is_none() && !matches!(row.name, "=" | "<>") {
+            return plain(args);
+        }
+        let what = if by_language.is_some() { "ILIKE" } else { "string comparison" };
+        let Some(collation) = self.language(&args, what)? else { return plain(args) };
+        if let Some((_, function)) = by_language {
+            let args = args.into_iter().chain([constant(collation)]).collect();
+            return Ok(Compared { function: *function, operator: row.oid, args });
+        }
+        if !is_order(row) {
+            return plain(args);
+        }
+        let args = args.into_iter().map(|arg| self.key(arg, collation)).collect::<Result<_>>()?;
+        let is_bytes = |row: &&&OperatorRow| (row.left, row.right) == (Oid::BYTEA, Oid::BYTEA);
+        let row = Registry::get().operators_named(row.name).iter().find(is_bytes);
+        let row = row.ok_or_else(|| SqlError::internal("bytes have no order"))?;
+        Ok(Compared { function: row.function, operator: row.oid, args })
+    }
+
+    /// The operands of ANY or ALL over an array: 0A000 for an order by language.
+    pub(super) fn collate_elements(&self, row: &OperatorRow, operands: &mut [Expr; 2]) -> Result<()> {
+        if is_pattern_match(row) {
+            self.pass_collation(operands);
+        }
+        if !is_order(row) || self.language(&operands[..], "string comparison")?.is_none() {
+            return Ok(());
+        }
+        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by language", row.name)), operands[0].at))
+    }
+
+    /// The collation with a language under which values meet, if it is one. 42P22 when it is not known.
+    fn language(&self, values: &[Expr], what: &str) -> Result<Option<Oid>> {
+        if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
+            return Ok(values.iter().find_map(|value| self.language_in(value.ty)));
+        }
+        match Derived::common(values).refuse_clash(self.catalog)? {
+            Derived::Nowhere | Derived::Torn(..) => Err(indeterminate(what)),
+            derived => Ok(with_language(derived.settled())),
+        }
+    }
+
+    /// What a value is sorted by.
+    pub(super) fn sorted(&self, value: Expr) -> Result<Expr> {
+        if self.is_row(&value) {
+            return Ok(self.row_keys(vec![value])?.remove(0));
+        }
+        Derived::of(&value).refuse_torn(self.catalog)?;
+        match self.language(from_ref(&value), "string comparison")? {
+            Some(collation) => self.key(value, collation),
+            None => Ok(value),
+        }
+    }
+
+    /// Texts and arrays of them have keys.
+    pub(super) fn has_collation_key(&self, ty: TypeRef) -> bool {
+        is_text(ty.oid) || self.element_of(ty.oid).is_some_and(is_text)
+    }
+
+    fn key(&self, value: Expr, collation: Oid) -> Result<Expr> {
+        if !self.has_collation_key(value.ty) {
+            return Err(self.no_order(value.ty, &value));
+        }
+        let at = value.at;
+        let args = vec![value, constant(collation)];
+        let kind = ExprKind::Call { function: COLLATION_KEY, operator: Oid::NONE, args };
+        Ok(Expr::new(kind, self.ty(Oid::BYTEA)).with_at(at))
+    }
+
+    /// The keys of values of which one is chosen, and the type under which `chosen` has its text again.
+    pub(super) fn keys(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
+        match self.language(&values, "string comparison")? {
+            None => Ok((values, None)),
+            Some(_) if !is_text(ty.oid) => Err(self.no_order(ty, &values[0])),
+            Some(collation) => {
+                let keys =
+                    values.into_iter().map(|value| self.key(value, collation)).collect::<Result<_>>()?;
+                Ok((keys, Some(TypeRef { collation, ..ty })))
+            }
+        }
+    }
+
+    /// The text of a chosen key.
+    pub(super) fn chosen(&mut self, key: Expr, ty: Option<TypeRef>) -> Result<Expr> {
+        let Some(ty) = ty else { return Ok(key) };
+        let at = key.at;
+        let kind = ExprKind::Call { function: COLLATION_KEY_TEXT, operator: Oid::NONE, args: vec![key] };
+        let text = TypeRef { collation: ty.collation, ..self.ty(Oid::TEXT) };
+        self.cast(Expr::new(kind, text).with_at(at), ty)
+    }
+
+    /// min and max of texts, and every other aggregate as it is.
+    pub(super) fn aggregate_by_language(
+        &mut self,
+        found: Candidate<&'static ProcRow>,
+        values: Vec<Expr>,
+        shape: AggregateShape<'_>,
+        call: &Function,
+        at: Offset,
+    ) -> Result<Expr> {
+        let Some((_, of_keys)) = BY_LANGUAGE.iter().find(|(function, _)| *function == found.row.oid) else {
+            self.refuse_bytes(found.row, &values)?;
+            return self.aggregate(found.of(Callee::own), values, shape, call, at);
+        };
+        let ty = self.ty(found.row.ret);
+        let text = |value| self.coerce(value, ty.oid, CastContext::Implicit);
+        let values = values.into_iter().map(text).collect::<Result<_>>()?;
+        let (values, text) = self.keys(values, ty)?;
+        if text.is_none() {
+            return self.aggregate(found.of(Callee::own), values, shape, call, at);
+        }
+        let row = Registry::get().proc(*of_keys);
+        let row = row.ok_or_else(|| SqlError::internal("no aggregate of collation keys"))?;
+        let key = self.aggregate(
+            Candidate { row, args: vec![Oid::BYTEA], ..found }.of(Callee::own),
+            values,
+            shape,
+            call,
+            at,
+        )?;
+        self.chosen(key, text)
+    }
+
+    /// 0A000 for a function that would compare texts with a language by their bytes.
+    fn refuse_bytes(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
+        if !compares(row.oid) || self.language(args, "string comparison")?.is_none() {
+            return Ok(());
+        }
+        Err(SqlError::not_built(format!("{}() by language", row.name)))
+    }
+
+    /// `lower`, `upper` and `initcap` by the language of their argument.
+    pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
+        let Some((_, by_language)) = BY_LANGUAGE.iter().find(|(function, _)| *function == row.oid) else {
+            self.refuse_bytes(row, args)?;
+            if takes_pattern(row) {
+                self.pass_collation(args);
+            }
+            return Ok(row.oid);
+        };
+        let Some(collation) = self.language(args, &format!("{}() function", row.name))? else {
+            return Ok(row.oid);
+        };
+        args.push(constant(collation));
+        Ok(*by_language)
+    }
+}
+
+/// 42P22: values of several collations meet, and none was chosen.
+pub(super) fn indeterminate(what: &str) -> SqlError {
+    let message = format!("could not determine which collation to use for {what}");
+    SqlError::new(SqlState::INDETERMINATE_COLLATION, message)
+        .with_hint("Use the COLLATE clause to set the collation explicitly.")
+}
+
+/// The functions behind the order of texts, arrays and rows, called by their names: `text_lt`, `bttextcmp`,
+/// `array_larger`, `record_lt`; `width_bucket` over an array, max and min of arrays.
+fn compares(function: Oid) -> bool {
+    matches!(
+        function.0,
+        360 | 458 | 459 | 740..=743 | 1049..=1052 | 1063 | 1064 | 1078 // texts
+            | 382 | 391..=393 | 396 | 515 | 516 | 2050 | 2051 | 3218 // arrays
+            | 2983..=2987 // rows
+    )
+}
+
+fn constant(collation: Oid) -> Expr {
+    Expr::constant(Datum::Oid(collation), TypeRef::of(Oid::REGCOLLATION))
+}
+
+fn is_pattern_match(row: &OperatorRow) -> bool {
+    row.name.contains('~') && Registry::get().proc(row.function).is_some_and(takes_pattern)
+}
+
+fn is_order(row: &OperatorRow) -> bool {
+    matches!(row.name, "<" | "<=" | ">" | ">=")
+}
+
+pub(super) fn is_text(ty: Oid) -> bool {
+    matches!(ty, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME)
+}

@@ -1,0 +1,144 @@
+//! Where the text of a definition has literals and names of types and functions, and what they are bound as.
+
+use super::bindings::{ColumnUse, columns_used};
+use super::scope::Clause;
+use super::stored::Naming;
+use super::{Binder, ParamTypes};
+use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
+use crate::info::SessionInfo;
+use crate::ir::{Bound, Offset, Query, Target};
+use crate::parse::lexer::{end_of, offset_of};
+use crate::parse::{self, Body};
+use crate::types::TypeRef;
+use crate::{Oid, Result};
+use sqlparser::ast::{self, ObjectName};
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// What a text is to its definition.
+#[derive(Clone, Copy)]
+pub enum TextKind<'a> {
+    /// An expression over the row of a table, if any, that is assigned to a type, if any.
+    Value(Option<&'a TableDescriptor>, Option<TypeRef>),
+    Policy(&'a TableDescriptor, &'a [StoredRelation]),
+    /// WHEN, over `old` and `new`.
+    Trigger(&'a TableDescriptor),
+    Query(&'a StoredQuery),
+}
+
+impl<'a> TextKind<'a> {
+    /// The table whose columns the text may name.
+    pub fn table(self) -> Option<&'a TableDescriptor> {
+        match self {
+            TextKind::Value(table, _) => table,
+            TextKind::Policy(table, _) | TextKind::Trigger(table) => Some(table),
+            TextKind::Query(_) => None,
+        }
+    }
+}
+
+/// Places are byte offsets; one that is bound several times is there several times.
+#[derive(Default)]
+pub struct Mentions {
+    /// Where each begins, and its type.
+    pub literals: Vec<(usize, Oid)>,
+    pub types: Vec<(Range<usize>, Oid)>,
+    /// Those of the user, by where their names begin.
+    pub functions: Vec<(usize, Oid)>,
+    /// The bindings that the text has, and those that it lacks.
+    pub bindings: Bindings,
+    pub columns: Vec<ColumnUse>,
+    /// Whether the text binds.
+    pub is_whole: bool,
+}
+
+/// What a kept text mentions, as it is understood when it is used.
+pub fn kept_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
+    let path: Vec<Oid> = kind.table().map(|table| table.schema).into_iter().chain([Oid::PUBLIC]).collect();
+    // Nothing is run, and no name may be missed for lack of rights.
+    let search_path = path.clone().into();
+    let session =
+        SessionInfo { search_path, role: Oid::BOOTSTRAP_ROLE, superuser: true, ..SessionInfo::neutral() };
+    mentions(catalog, &session, &path, text, kind)
+}
+
+/// What a text itself mentions, without the views and functions that it uses. Of one that does not bind: what is found
+/// before the fault.
+pub fn mentions(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    path: &[Oid],
+    text: &str,
+    kind: TextKind<'_>,
+) -> Mentions {
+    let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Bound>| {
+        let mut params = ParamTypes::default();
+        let mut binder = Binder::new(catalog, path, session, &mut params, text);
+        let bindings = match kind {
+            TextKind::Query(query) => Bindings {
+                objects: query.types.clone(),
+                row_types: query.row_types.clone(),
+                ..Bindings::default()
+            },
+            _ => Bindings::of(text),
+        };
+        binder.names = Naming::Traced(kind, RefCell::new(Mentions { bindings, ..Mentions::default() }));
+        binder.is_unread = true;
+        let bound = bind(&mut binder);
+        let Naming::Traced(_, found) = binder.names else { return Ok(Mentions::default()) };
+        let mut found = found.into_inner();
+        // The fault is told to whoever uses the text.
+        if let Ok(Bound::Query(query)) = bound {
+            found.is_whole = true;
+            found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);
+        }
+        Ok(found)
+    };
+    let found = match kind {
+        TextKind::Query(_) => parse::parse(text).and_then(|statements| match statements.first() {
+            Some(parse::Statement { body: Body::Bindable(tree), nesting, .. }) => {
+                parse::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
+            }
+            _ => Ok(Mentions::default()),
+        }),
+        _ => parse::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
+    };
+    found.unwrap_or_default()
+}
+
+impl Binder<'_> {
+    /// The expression as the only target of a query.
+    fn trace_expr(&mut self, tree: &ast::Expr, kind: TextKind<'_>) -> Result<Bound> {
+        let shared = |table: &TableDescriptor| Arc::new(Descriptor::Table(table.clone()));
+        self.push_level();
+        match kind {
+            TextKind::Value(Some(table), _) | TextKind::Policy(table, _) => {
+                self.add_own_table(table)?;
+            }
+            TextKind::Trigger(table) => {
+                self.add_table(&shared(table), "old".to_owned(), false)?;
+                self.add_table(&shared(table), "new".to_owned(), false)?;
+            }
+            TextKind::Value(None, _) | TextKind::Query(_) => {}
+        }
+        let mut expr = self.expr_in(Clause::Where, tree)?;
+        if let TextKind::Value(_, Some(want)) = kind {
+            expr = self.assign(expr, want, None)?;
+        }
+        Ok(Bound::Query(Query { targets: vec![Target::of(expr)], ..self.pop_level() }))
+    }
+
+    pub(super) fn mention_literal(&self, at: Offset, ty: Oid) {
+        if let (Naming::Traced(_, found), Some(at)) = (&self.names, at) {
+            found.borrow_mut().literals.push((at, ty));
+        }
+    }
+
+    pub(super) fn mention_type(&self, name: &ObjectName, ty: Oid) {
+        let Naming::Traced(_, found) = &self.names else { return };
+        let start = name.0.first().and_then(|part| offset_of(part.as_ident()?.span));
+        let end = name.0.last().and_then(|part| end_of(part.as_ident()?.span));
+        found.borrow_mut().types.extend(start.zip(end).map(|(start, end)| (start..end, ty)));
+    }
+}

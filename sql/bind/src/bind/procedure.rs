@@ -1,0 +1,187 @@
+//! CALL: the procedure that it means, and the values that it gets.
+//!
+//! A call gives a value for every parameter, also for one that only answers: that value is not looked at.
+
+use super::call::Arguments;
+use super::coerce::place;
+use super::resolve::{Candidate, Found};
+use super::{BindContext, Binder};
+use crate::catalog::{FunctionArg, FunctionDescriptor};
+use crate::ir::{Expr, Offset};
+use crate::parse::lexer::offset_of;
+use crate::registry::CastContext;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::{self, Function};
+
+/// A call that was understood.
+pub struct BoundCall {
+    pub procedure: Oid,
+    /// Of the type that each parameter takes: IN and INOUT.
+    pub args: Vec<Expr>,
+    /// Which of the given values stands where an answer goes: OUT and INOUT, in their order. `None`: nothing was given.
+    pub answers: Vec<Option<usize>>,
+}
+
+/// Binds `CALL name(…)`, a statement of its own.
+pub fn bind_call(cx: &mut BindContext<'_>, text: &str, call: &Function) -> Result<BoundCall> {
+    let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+    binder.push_level();
+    let bound = binder.procedure_call(call)?;
+    cx.params.check()?;
+    Ok(bound)
+}
+
+/// The types of a call's values, and how many of them at its end form an array.
+type Spread = (Vec<Oid>, usize);
+
+/// See `FunctionDescriptor::parameters`.
+type Parameter<'f> = (char, &'f str, TypeRef, Option<&'f FunctionArg>);
+
+impl<'a> Binder<'a> {
+    fn procedure_call(&mut self, call: &Function) -> Result<BoundCall> {
+        let parts: Vec<&ast::Ident> = call.name.0.iter().filter_map(|p| p.as_ident()).collect();
+        let at = parts.first().and_then(|p| offset_of(p.span));
+        let (schemas, name) = match parts.as_slice() {
+            [name] => (self.search_path.to_vec(), &*name.value),
+            [.., schema, name] => {
+                self.require_usage(&schema.value).map_err(|e| place(e, at))?;
+                (self.schema_named(&schema.value).into_iter().collect(), &*name.value)
+            }
+            [] => return Err(SqlError::internal("a procedure without a name")),
+        };
+        let mut args = self.arguments(call)?;
+        let (procedure, given, spread) = self.find_procedure(&schemas, name, &args, at)?;
+        if let Some((types, variadic)) = spread {
+            args.values = self.gathered((&types, variadic), args.values)?;
+        }
+        let (mut values, mut answers) = (vec![], vec![]);
+        for ((mode, _, ty, arg), given) in procedure.parameters().into_iter().zip(given) {
+            if matches!(mode, 'o' | 'b') {
+                answers.push(given);
+            }
+            let Some(arg) = arg else { continue };
+            values.push(match given {
+                Some(at) => self.argument(args.values[at].clone(), ty)?,
+                None => self.default_of(arg)?.with_at(at),
+            });
+        }
+        self.pass_collation(&mut values);
+        Ok(BoundCall { procedure: procedure.oid, args: values, answers })
+    }
+
+    /// The procedure, and by parameter which of the given values is its own; `None`: it takes its default. The types and
+    /// the number of values that first have to become its array, where there are any.
+    fn find_procedure(
+        &self,
+        schemas: &[Oid],
+        name: &str,
+        args: &Arguments,
+        at: Offset,
+    ) -> Result<(&'a FunctionDescriptor, Vec<Option<usize>>, Option<Spread>)> {
+        let catalog = self.catalog;
+        let all = schemas.iter().flat_map(|schema| catalog.functions_named(*schema, name));
+        let procedures: Vec<&'a FunctionDescriptor> = all.filter(|f| f.is_procedure).collect();
+        if args.names.iter().any(Option::is_some) {
+            let fits = |f: &&'a FunctionDescriptor| Some((*f, self.placed(f, args)?, None));
+            return procedures.iter().find_map(fits).ok_or_else(|| self.no_procedure(name, args, at));
+        }
+        let count = args.values.len();
+        let candidate = |f: &&'a FunctionDescriptor| {
+            let parameters = f.parameters();
+            let types =
+                |of: &[Parameter<'_>]| of.iter().map(|(_, _, ty, _)| self.base_type(*ty).oid).collect();
+            if f.variadic && !args.variadic && count >= parameters.len() {
+                let mut types: Vec<Oid> = types(&parameters);
+                let element = types.pop().and_then(|array| self.variadic_element(array))?;
+                let variadic = count - types.len();
+                types.extend(std::iter::repeat_n(element, variadic));
+                return Some(Candidate { row: *f, args: types, variadic, defaulted: 0 });
+            }
+            let rest = parameters.get(count..)?;
+            let takes = rest.iter().all(|(.., arg)| arg.is_some_and(|arg| arg.default.is_some()));
+            (takes && f.variadic == args.variadic).then(|| Candidate {
+                row: *f,
+                args: types(&parameters[..count]),
+                variadic: 0,
+                defaulted: rest.len(),
+            })
+        };
+        let types: Vec<Oid> = args.values.iter().map(|value| value.ty.oid).collect();
+        match self.best(&types, procedures.iter().filter_map(candidate).collect()) {
+            Found::Function(found) => {
+                let given = (0..found.row.parameters().len()).map(|at| (at < count).then_some(at));
+                let spread = (found.variadic > 0).then_some((found.args, found.variadic));
+                Ok((found.row, given.collect(), spread))
+            }
+            Found::None => Err(self.no_procedure(name, args, at)),
+            Found::Ambiguous => {
+                let message = format!("procedure {} is not unique", self.called(name, args));
+                let hint =
+                    "Could not choose a best candidate procedure. You might need to add explicit type casts.";
+                Err(place(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message).with_hint(hint), at))
+            }
+        }
+    }
+
+    /// As `find_procedure`, for values of which some have names.
+    fn placed(&self, procedure: &FunctionDescriptor, args: &Arguments) -> Option<Vec<Option<usize>>> {
+        let parameters = procedure.parameters();
+        let mut given = vec![None; parameters.len()];
+        for (at, (value, name)) in args.values.iter().zip(&args.names).enumerate() {
+            let place = match name {
+                Some(name) => parameters.iter().position(|(_, own, ..)| own == name)?,
+                None => at,
+            };
+            let want = self.base_type(parameters.get(place)?.2).oid;
+            let fits = self.can_coerce(value.ty.oid, want, CastContext::Implicit);
+            if !fits || given[place].replace(at).is_some() {
+                return None;
+            }
+        }
+        let mut all = given.iter().zip(&parameters);
+        let complete =
+            all.all(|(given, (.., arg))| given.is_some() || arg.is_some_and(|arg| arg.default.is_some()));
+        complete.then_some(given)
+    }
+
+    /// `name(integer, b => text)`.
+    pub(super) fn called(&self, name: &str, args: &Arguments) -> String {
+        let one = |(value, given): (&Expr, &Option<String>)| {
+            let ty = self.type_label(value.ty.oid);
+            given.as_ref().map_or_else(|| ty.clone(), |given| format!("{given} => {ty}"))
+        };
+        format!("{name}({})", args.values.iter().zip(&args.names).map(one).collect::<Vec<_>>().join(", "))
+    }
+
+    fn no_procedure(&self, name: &str, args: &Arguments, at: Offset) -> SqlError {
+        let types: Vec<Oid> = args.values.iter().map(|value| value.ty.oid).collect();
+        let error = match self.find_routine(name, &types, args.variadic) {
+            Found::Function(_) => {
+                let message = format!("{} is not a procedure", self.called(name, args));
+                SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+                    .with_hint("To call a function, use SELECT.")
+            }
+            _ => {
+                let message = format!("procedure {} does not exist", self.called(name, args));
+                SqlError::new(SqlState::UNDEFINED_FUNCTION, message).with_hint(
+                    "No procedure matches the given name and argument types. You might need to add explicit type casts.",
+                )
+            }
+        };
+        place(error, at)
+    }
+
+    /// 42809 where a query calls a procedure.
+    pub(super) fn refuse_procedure(&self, name: &str, args: &[Expr], at: Offset) -> Result<()> {
+        let name = name.rsplit('.').next().unwrap_or(name);
+        let mut named =
+            self.search_path.iter().flat_map(|schema| self.catalog.functions_named(*schema, name));
+        if !named.any(|f| f.is_procedure && f.args.len() == args.len()) {
+            return Ok(());
+        }
+        let message = format!("{} is a procedure", self.signature(name, args));
+        let error = SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
+        Err(place(error.with_hint("To call a procedure, use CALL."), at))
+    }
+}

@@ -1,0 +1,306 @@
+//! Row security: the policies of a table as conditions on its rows.
+//!
+//! Who is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a role
+//! writes is checked against them. Owners and superusers are not, unless the table forces it on its owner.
+
+use super::mention::TextKind;
+use super::scope::Clause;
+use super::stored::Naming;
+use super::updatable::target_column;
+use super::{BindContext, Binder, ParamTypes, conjuncts_of};
+use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
+use crate::info::SessionInfo;
+use crate::ir::{
+    CheckedRow, ConflictAction, Expr, ExprKind, FromItem, Modify, ModifyKind, RowCheck, rewrite,
+};
+use crate::privilege::is_subject;
+use crate::privilege::member::has_rights_of;
+use crate::privilege::need::target_use;
+use crate::types::{Datum, TypeRef};
+use crate::words::{PolicyCommand, Privileges};
+use crate::{Oid, Result, SqlError, SqlState, parse};
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// Binds a condition of a policy, over its table as range 0, to be checked.
+pub fn bind_policy(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    table: &TableDescriptor,
+    policy: PolicyCondition<'_>,
+) -> Result<Expr> {
+    condition(catalog, session, None, &[], table, policy)
+}
+
+/// The same, to be shown: its calls stay calls, with the arguments that were written.
+pub fn bind_policy_shown(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    table: &TableDescriptor,
+    policy: PolicyCondition<'_>,
+) -> Result<Expr> {
+    let (path, mut params) = ([table.schema, Oid::PUBLIC], ParamTypes::default());
+    let binder = Binder::new(catalog, &path, session, &mut params, policy.text);
+    let names = Naming::Traced(TextKind::Policy(table, policy.relations), RefCell::default());
+    over_row(Binder { names, as_written: true, ..binder }, table, policy.text).map(|(_, condition)| condition)
+}
+
+/// What the names in the condition of a new policy mean: relations, and the user's functions by their places.
+pub fn names_in_policy(cx: &mut BindContext<'_>, table: &TableDescriptor, text: &str) -> Result<StoredQuery> {
+    let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
+    binder.names = Naming::Noted(RefCell::default());
+    binder.is_unread = true;
+    over_row(binder, table, text).and_then(|(binder, _)| match binder.names {
+        Naming::Noted(noted) => Ok(noted.into_inner()),
+        _ => Err(SqlError::internal("names not noted")),
+    })
+}
+
+/// `role`: who reads, if anybody does. `guarded`: the tables whose policies are being bound around this one.
+fn condition(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    role: Option<Oid>,
+    guarded: &[Oid],
+    table: &TableDescriptor,
+    PolicyCondition { text, relations }: PolicyCondition<'_>,
+) -> Result<Expr> {
+    if guarded.contains(&table.oid) {
+        let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
+        return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    }
+    let path = [table.schema, Oid::PUBLIC];
+    let mut params = ParamTypes::default();
+    let mut binder = Binder::new(catalog, &path, session, &mut params, text);
+    binder.names = Naming::Kept(relations);
+    binder.role = role.unwrap_or(session.role);
+    binder.is_unread = role.is_none();
+    binder.guarded = guarded.to_vec();
+    over_row(binder, table, text).map(|(_, condition)| condition)
+}
+
+fn over_row<'b>(mut binder: Binder<'b>, table: &TableDescriptor, text: &str) -> Result<(Binder<'b>, Expr)> {
+    binder.guarded.push(table.oid);
+    binder.push_level();
+    binder.add_own_table(table)?;
+    let condition = parse::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
+    Ok((binder, condition))
+}
+
+impl Binder<'_> {
+    /// The policies of a table for a command, to which the role that reads is subject: the permissive ones, and
+    /// the restrictive ones.
+    fn policies<'t>(
+        &self,
+        table: &'t TableDescriptor,
+        command: PolicyCommand,
+    ) -> (Vec<&'t Policy>, Vec<&'t Policy>) {
+        let concerns = |role: &Oid| *role == Oid::NONE || has_rights_of(self.catalog, self.role, *role);
+        let all = table.row_security.policies.iter();
+        let mut all: Vec<&Policy> =
+            all.filter(|p| p.command.includes(command) && p.roles.iter().any(concerns)).collect();
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        all.into_iter().partition(|policy| policy.permissive)
+    }
+
+    /// The conditions that a row has to meet, each with the policy that errors name: first that of one permissive policy,
+    /// then those of all restrictive ones. A policy without the condition that `pick` looks for has no say.
+    fn conditions(
+        &self,
+        table: &TableDescriptor,
+        command: PolicyCommand,
+        pick: Pick,
+    ) -> Result<Vec<(Option<String>, Expr)>> {
+        let (permissive, restrictive) = self.policies(table, command);
+        let bound =
+            |policy| condition(self.catalog, self.session, Some(self.role), &self.guarded, table, policy);
+        let any = permissive.into_iter().filter_map(pick).map(bound).collect::<Result<Vec<_>>>()?;
+        if any.is_empty() {
+            return Ok(vec![(None, truth(false))]);
+        }
+        let mut all = vec![(None, one_of(any))];
+        for policy in restrictive {
+            if let Some(condition) = pick(policy) {
+                all.push((Some(policy.name.clone()), bound(condition)?));
+            }
+        }
+        Ok(all)
+    }
+
+    /// What existing rows have to meet: all restrictive policies and one permissive.
+    pub(super) fn visible(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<Expr>> {
+        let mut all = self.conditions(table, command, Policy::using)?;
+        all.rotate_left(1);
+        Ok(all.into_iter().map(|(_, condition)| condition).collect())
+    }
+
+    /// Keeps a modification to the rows that the policies allow, and adds what they ask of the rows that it writes. `view`:
+    /// the one right above the table, with whose rights that is changed.
+    pub(super) fn secure(&mut self, modify: &mut Modify, view: Option<&Arc<Descriptor>>) -> Result<()> {
+        let descriptor = modify.table.clone();
+        let Descriptor::Table(table) = &*descriptor else { return Ok(()) };
+        let role = modify.uses.last().map_or(self.role, |used| used.role);
+        if !is_subject(self.catalog, role, table) {
+            return Ok(());
+        }
+        if modify.uses.is_empty() {
+            // What the policies read needs no privilege.
+            modify.uses.push(target_use(self.catalog, role, modify));
+        }
+        let reads = modify.uses.last().is_some_and(|used| used.privileges.contains(Privileges::SELECT));
+        let around = std::mem::replace(&mut self.role, role);
+        let asked = refuse_silence(self.catalog, self.session, self.role, table)
+            .and_then(|()| self.asked(table, &modify.kind, reads));
+        self.role = around;
+        let (mut visible, mut checks) = asked?;
+        if let Some(view) = view {
+            let mut all = visible.iter_mut().chain(checks.iter_mut().map(|check| &mut check.condition));
+            all.try_for_each(|condition| with_rights_of(condition, view))?;
+        }
+        modify.row_checks.extend(checks);
+        if !visible.is_empty() {
+            // To MERGE a hidden row is no match.
+            let own = match (&modify.kind, &mut modify.query.from[..]) {
+                (ModifyKind::Merge(_), [FromItem::Join { on, .. }]) => on,
+                _ => &mut modify.query.filter,
+            };
+            *own = Some(guarded(all_of(visible), own.take()));
+        }
+        Ok(())
+    }
+
+    /// The conditions on the rows that a modification finds, and the checks of those that it changes. `reads`: it looks at
+    /// their values.
+    fn asked(
+        &self,
+        table: &TableDescriptor,
+        kind: &ModifyKind,
+        reads: bool,
+    ) -> Result<(Vec<Expr>, Vec<RowCheck>)> {
+        use CheckedRow::{Conflicting, Inserted, MatchedToDelete, MatchedToUpdate, Updated};
+        use PolicyCommand::{Delete, Insert, Select, Update};
+        let (using, check): (Pick, Pick) = (Policy::using, |policy| policy.check().or(policy.using()));
+        let updated = [(Updated, Update, check), (Updated, Select, using)];
+        let (finds, rules) = match kind {
+            ModifyKind::Insert { on_conflict, .. } => {
+                let mut rules = vec![(Inserted, Insert, check), (Inserted, Select, using)];
+                if matches!(on_conflict, Some(c) if matches!(c.action, ConflictAction::Update { .. })) {
+                    rules.extend([(Conflicting, Update, using), (Conflicting, Select, using)]);
+                    rules.extend(updated);
+                }
+                (vec![], rules)
+            }
+            ModifyKind::Update { .. } => (vec![Update, Select], updated.to_vec()),
+            ModifyKind::Delete => (vec![Delete, Select], vec![]),
+            ModifyKind::Merge(_) => {
+                let own = [
+                    (MatchedToUpdate, Update, using),
+                    (MatchedToDelete, Delete, using),
+                    (Inserted, Insert, check),
+                ];
+                (vec![Select], [&own[..], &updated].concat())
+            }
+        };
+        let (mut visible, mut checks) = (vec![], vec![]);
+        for command in finds.into_iter().filter(|command| reads || *command != Select) {
+            visible.extend(self.visible(table, command)?);
+        }
+        for (row, command, pick) in rules.into_iter().filter(|(_, command, _)| reads || *command != Select) {
+            let conditions = self.conditions(table, command, pick)?.into_iter();
+            checks.extend(conditions.map(|(name, condition)| RowCheck { row, name, condition }));
+        }
+        Ok((visible, checks))
+    }
+}
+
+/// 42501 where the session rather has an error than fewer rows.
+pub fn refuse_silence(
+    catalog: &CatalogSnapshot,
+    session: &SessionInfo,
+    role: Oid,
+    table: &TableDescriptor,
+) -> Result<()> {
+    if session.plan_settings().hides_rows {
+        return Ok(());
+    }
+    let message =
+        format!("query would be affected by row-level security policy for table \"{}\"", table.name);
+    let error = SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message);
+    if !has_rights_of(catalog, role, table.owner) {
+        return Err(error);
+    }
+    Err(error.with_hint(
+        "To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.",
+    ))
+}
+
+/// Takes one of a policy's two conditions.
+type Pick = for<'p> fn(&'p Policy) -> Option<PolicyCondition<'p>>;
+
+/// The relations in the subqueries of an expression are read with the rights of a view.
+pub(super) fn with_rights_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<()> {
+    rewrite::expr(expr, 0, &mut |e, depth| {
+        if let ExprKind::Subquery(subquery) = &mut e.kind
+            && depth == 0
+            && !subquery.query.of_function
+        {
+            subquery.query.view = Some(view.clone());
+        }
+        Ok(())
+    })
+}
+
+/// A condition, then a statement's own.
+pub(super) fn both(first: Expr, own: Option<Expr>) -> Expr {
+    all_of(conjuncts_of(&first).into_iter().chain(own.iter().flat_map(conjuncts_of)).cloned().collect())
+}
+
+/// A condition that hides rows, and a statement's own. Executors choose the order of conditions, so what could tell of a
+/// hidden row waits for the first in a CASE.
+pub(super) fn guarded(hiding: Expr, own: Option<Expr>) -> Expr {
+    let (leaking, mut all): (Vec<Expr>, Vec<Expr>) =
+        own.iter().flat_map(conjuncts_of).cloned().partition(leaks_target);
+    if !leaking.is_empty() {
+        let arms = vec![(hiding.clone(), all_of(leaking))];
+        all.push(Expr::new(ExprKind::Case { operand: None, arms, otherwise: None }, TypeRef::of(Oid::BOOL)));
+    }
+    both(hiding, (!all.is_empty()).then(|| all_of(all)))
+}
+
+fn leaks_target(condition: &Expr) -> bool {
+    rewrite::any(condition, &|part| !part.is_leakproof() && reads_target(part))
+}
+
+/// Whether an expression reads the row to change, in its subqueries too.
+fn reads_target(expr: &Expr) -> bool {
+    let mut found = false;
+    expr.walk(&mut |e| {
+        found |= target_column(e, 0).is_some();
+        if let ExprKind::Subquery(subquery) = &e.kind {
+            subquery.query.for_each_query(1, &mut |query, depth| {
+                query.for_each_expr(&mut |e| e.walk(&mut |e| found |= target_column(e, depth).is_some()));
+            });
+        }
+    });
+    found
+}
+
+fn truth(value: bool) -> Expr {
+    Expr::constant(Datum::Bool(value), TypeRef::of(Oid::BOOL))
+}
+
+fn one_of(mut conditions: Vec<Expr>) -> Expr {
+    match conditions.len() {
+        0 => truth(false),
+        1 => conditions.remove(0),
+        _ => Expr::new(ExprKind::Or(conditions), TypeRef::of(Oid::BOOL)),
+    }
+}
+
+pub(super) fn all_of(mut conditions: Vec<Expr>) -> Expr {
+    match conditions.len() {
+        0 => truth(true),
+        1 => conditions.remove(0),
+        _ => Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL)),
+    }
+}

@@ -1,0 +1,262 @@
+//! Queries that are kept as text: those of views. With the text stands what its names meant when it
+//! was written, so that renaming a table or a column, or adding one, changes nothing in the view.
+
+use super::bindings::columns_used;
+use super::mention::{Mentions, TextKind};
+use super::select::output_columns;
+use super::{BindContext, Binder};
+use crate::catalog::kept_text::KEPT_FUNCTION;
+use crate::catalog::{
+    Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
+};
+use crate::ir::{Bound, CteBody, FromColumn, FromKind, Offset, Query};
+use crate::parse::{self, Body, Statement};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// How the names of relations and types in a text are understood.
+#[derive(Default)]
+pub(super) enum Naming<'a> {
+    /// As the catalog and the search path have them.
+    #[default]
+    Current,
+    /// The same, and written down.
+    Noted(RefCell<StoredQuery>),
+    /// As they were written down.
+    Stored(&'a StoredQuery),
+    /// A text that a definition keeps: relations are those written down with it, the user's functions stand in it by their
+    /// OIDs.
+    Kept(&'a [StoredRelation]),
+    /// The same, to be shown: its calls stay calls.
+    Shown,
+    /// As `Stored` or `Kept`, and the places of literals, types and functions are written down.
+    Traced(TextKind<'a>, RefCell<Mentions>),
+}
+
+/// Binds the query of a view that is being made; the second part is what the view keeps of it.
+pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
+    bind_noted(cx, statement, false)
+}
+
+/// The same for a query that does not run now: no policy is a part of it.
+pub fn bind_unread(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
+    bind_noted(cx, statement, true)
+}
+
+fn bind_noted(
+    cx: &mut BindContext<'_>,
+    statement: &Statement,
+    is_unread: bool,
+) -> Result<(Query, StoredQuery)> {
+    let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
+    let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
+    let params = &mut *cx.params;
+    parse::with_deep_stack(statement.nesting, || {
+        let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
+        binder.names = Naming::Noted(RefCell::default());
+        binder.is_unread = is_unread;
+        let Bound::Query(query) = binder.statement(tree)? else {
+            return Err(SqlError::not_built("a view of this statement"));
+        };
+        if query.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_))) {
+            let message = "views must not contain data-modifying statements in WITH";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
+        let mut stored = noted.into_inner();
+        stored.text = statement.text[statement.range.clone()].to_owned();
+        stored.functions.iter_mut().for_each(|(at, _)| *at -= statement.range.start);
+        let read = columns_used(catalog, &query, &mut stored.row_types);
+        for relation in &mut stored.relations {
+            let own = read.iter().filter(|used| used.table == relation.oid);
+            relation.used = own.map(|used| used.column).collect();
+            relation.used.sort_unstable();
+            relation.used.dedup();
+        }
+        Ok((query, stored))
+    })
+}
+
+/// Binds a stored query again.
+pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+    let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    binder.stored(stored)
+}
+
+/// The same for a query that does not run: no policy is a part of it.
+pub(crate) fn bind_view_unread(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    Binder { is_unread: true, ..binder }.stored(stored)
+}
+
+/// The same, to be shown: calls have the arguments that were written.
+pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+    let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
+    Binder { as_written: true, ..binder }.stored(stored)
+}
+
+impl<'a> Binder<'a> {
+    /// The query behind a stored text, bound on its own.
+    pub(super) fn stored(&mut self, stored: &StoredQuery) -> Result<Query> {
+        let statements = parse::parse(&stored.text)?;
+        let Some(Statement { body: Body::Bindable(tree), nesting, .. }) = statements.first() else {
+            return Err(SqlError::internal("a stored text is no query"));
+        };
+        let mut inner =
+            Binder::new(self.catalog, self.search_path, self.session, &mut *self.params, &stored.text);
+        inner.names = Naming::Stored(stored);
+        inner.role = self.role;
+        inner.as_written = self.as_written;
+        inner.is_unread = self.is_unread;
+        inner.guarded.clone_from(&self.guarded);
+        match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
+            Bound::Query(query) => Ok(query),
+            Bound::Modify(_) => Err(SqlError::internal("a stored text is no query")),
+        }
+    }
+
+    /// The query of a view, with the rows that its owner sees; of a `security_invoker`, that the session's role sees.
+    pub(super) fn view_query(&mut self, view: &ViewDescriptor) -> Result<Query> {
+        if self.guarded.contains(&view.oid) {
+            let message = format!("infinite recursion detected in rules for relation \"{}\"", view.name);
+            return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+        }
+        let around = std::mem::replace(&mut self.role, view.acts_as(self.session.role));
+        self.guarded.push(view.oid);
+        let query = self.stored(&view.query);
+        self.guarded.pop();
+        self.role = around;
+        query
+    }
+
+    /// A view in FROM: its query, and the columns under the view's own names.
+    pub(super) fn view(
+        &mut self,
+        name: &str,
+        view: &ViewDescriptor,
+        descriptor: &Arc<Descriptor>,
+    ) -> Result<(FromKind, Vec<FromColumn>)> {
+        let mut query = self.view_query(view)?;
+        query.view = Some(descriptor.clone());
+        query.secured = view.is_security_barrier();
+        let mut columns = output_columns(&query);
+        for (column, declared) in columns.iter_mut().zip(&view.columns) {
+            column.name.clone_from(&declared.name);
+        }
+        if let Some(as_then) = self.stored_relation(name) {
+            columns = renamed(columns, as_then);
+        }
+        Ok((FromKind::Subquery { query: Box::new(query), lateral: false }, columns))
+    }
+
+    /// The columns that a table shows under a name.
+    pub(super) fn table_columns(&self, name: &str, table: &TableDescriptor) -> Vec<FromColumn> {
+        let live = table.live_columns().map(|c| FromColumn {
+            name: c.name.clone(),
+            ty: self.base_type(c.ty),
+            number: c.number,
+        });
+        match self.stored_relation(name) {
+            Some(as_then) => renamed(live.collect(), as_then),
+            None => live.collect(),
+        }
+    }
+
+    pub(super) fn stored_query(&self) -> Option<&'a StoredQuery> {
+        match self.names {
+            Naming::Stored(stored) | Naming::Traced(TextKind::Query(stored), _) => Some(stored),
+            _ => None,
+        }
+    }
+
+    pub(super) fn stored_relations(&self) -> &'a [StoredRelation] {
+        match self.names {
+            Naming::Kept(relations) | Naming::Traced(TextKind::Policy(_, relations), _) => relations,
+            _ => self.stored_query().map_or(&[], |query| &query.relations),
+        }
+    }
+
+    fn stored_relation(&self, name: &str) -> Option<&'a StoredRelation> {
+        self.stored_relations().iter().find(|relation| relation.name == name)
+    }
+
+    /// What a relation's name was written down as.
+    pub(super) fn stored_relation_oid(&self, name: &str) -> Option<Oid> {
+        self.stored_relation(name).map(|relation| relation.oid)
+    }
+
+    /// Writes down what a relation's name means, where that is asked for.
+    pub(super) fn note_relation(&self, name: &str, descriptor: &Descriptor) {
+        let Naming::Noted(noted) = &self.names else { return };
+        let columns = match descriptor {
+            Descriptor::Table(table) => table.live_columns().map(|c| (c.number, c.name.clone())).collect(),
+            Descriptor::View(view) => view.columns.iter().map(|c| (c.number, c.name.clone())).collect(),
+            _ => vec![],
+        };
+        let mut noted = noted.borrow_mut();
+        if !noted.relations.iter().any(|r| r.name == name) {
+            let (name, oid) = (name.to_owned(), descriptor.oid());
+            noted.relations.push(StoredRelation { name, oid, columns, used: vec![] });
+        }
+    }
+
+    /// The function that the call at a place meant when it was written down.
+    pub(super) fn stored_function(&self, at: Offset) -> Option<&'a FunctionDescriptor> {
+        let stored = self.stored_query()?;
+        let (_, oid) = stored.functions.iter().find(|(place, _)| Some(*place) == at)?;
+        self.catalog.function(*oid)
+    }
+
+    /// The function that a definition names by its OID.
+    pub(super) fn kept_function(&self, name: &str) -> Option<&'a FunctionDescriptor> {
+        let oid = name
+            .strip_prefix(KEPT_FUNCTION)
+            .filter(|_| self.is_kept() || matches!(self.names, Naming::Noted(_)))?;
+        self.catalog.function(Oid(oid.parse().ok()?))
+    }
+
+    /// Whether the text is that of a definition. What it calls was settled when it was made: a name that stands in it now is
+    /// one of PostgreSQL's own, and nobody takes it over with a function that fits better.
+    pub(super) fn is_kept(&self) -> bool {
+        matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown | Naming::Traced(..))
+    }
+
+    pub(super) fn note_function(&self, at: Offset, oid: Oid) {
+        match (&self.names, at) {
+            (Naming::Noted(noted), Some(at)) => noted.borrow_mut().functions.push((at, oid)),
+            (Naming::Traced(_, found), Some(at)) => found.borrow_mut().functions.push((at, oid)),
+            _ => {}
+        }
+    }
+
+    /// The user's cast between two types. A view knows only those that it was made with.
+    pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
+        self.catalog.cast(from, to).filter(|cast| {
+            self.stored_query().is_none_or(|stored| stored.types.iter().any(|(_, noted)| *noted == cast.oid))
+        })
+    }
+
+    pub(super) fn note_cast(&self, from: Oid, to: Oid) {
+        let of_elements = || self.catalog.cast(self.element_of(from)?, self.element_of(to)?);
+        if matches!(self.names, Naming::Noted(_))
+            && let Some(cast) = self.catalog.cast(from, to).or_else(of_elements)
+        {
+            self.note_type(&format!("CAST {}", cast.oid), cast.oid);
+        }
+    }
+}
+
+/// The columns that a relation had then, under their names of then.
+fn renamed(columns: Vec<FromColumn>, as_then: &StoredRelation) -> Vec<FromColumn> {
+    let then = |column: FromColumn| {
+        let (_, name) = as_then.columns.iter().find(|(number, _)| *number == column.number)?;
+        Some(FromColumn { name: name.clone(), ..column })
+    };
+    columns.into_iter().filter_map(then).collect()
+}
+
+/// 42P01 for a relation that a stored query names and that is gone.
+pub(super) fn gone(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+}

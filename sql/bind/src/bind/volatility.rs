@@ -1,0 +1,45 @@
+//! Whether an expression always has the same value for the same row, whoever asks.
+
+use crate::Oid;
+use crate::ir::{CastKind, Expr, ExprKind};
+use crate::registry::{Registry, Volatility};
+use crate::types::TypeRef;
+
+/// `||` of a text and a value of another type.
+const TEXT_AND_ANY: Oid = Oid(2003);
+const ANY_AND_TEXT: Oid = Oid(2004);
+
+/// No function of a user counts as one that always has the same value.
+pub fn may_change(expr: &Expr) -> bool {
+    changes(expr, &|_| false)
+}
+
+/// `is_immutable`: whether a function of the user is.
+pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
+    let changes = |function: Oid| match Registry::get().proc(function) {
+        Some(function) => function.volatility != Volatility::Immutable,
+        None => !is_immutable(function),
+    };
+    // Their text depends on the session's settings, and so does what a text means as one of them.
+    let by_settings = |ty: TypeRef| {
+        matches!(
+            ty.oid,
+            Oid::DATE | Oid::TIME | Oid::TIMETZ | Oid::TIMESTAMP | Oid::TIMESTAMPTZ | Oid::INTERVAL
+        )
+    };
+    let mut found = false;
+    expr.walk(&mut |e| {
+        found |= match &e.kind {
+            // Text beside another value is as good as that value's text.
+            ExprKind::Call { function: TEXT_AND_ANY | ANY_AND_TEXT, args, .. } => {
+                args.iter().any(|arg| by_settings(arg.ty))
+            }
+            ExprKind::Call { function, .. } => changes(*function),
+            ExprKind::Cast { kind: CastKind::Function(function), .. } => changes(*function),
+            ExprKind::Cast { kind: CastKind::InOut, arg, .. } => by_settings(arg.ty) || by_settings(e.ty),
+            ExprKind::Session(_) => true,
+            _ => false,
+        };
+    });
+    found
+}

@@ -1,0 +1,304 @@
+//! What a running statement may know about its session: an immutable picture, taken when the
+//! statement starts, so that kernels, executors and remote fragments need no session lock.
+//!
+//! - `role`: whom it may act as; `behalf`: the picture that an owner has of it.
+//! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
+//! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: its cursors;
+//!   `usage`: its counters. `outlook`: what texts mean to it.
+
+mod behalf;
+pub mod effects;
+pub mod identity;
+pub mod kept;
+pub mod locks;
+pub mod opened;
+mod outlook;
+pub mod role;
+mod sequences;
+mod usage;
+
+pub use behalf::Behalf;
+pub use outlook::Outlook;
+
+use crate::catalog::CatalogSnapshot;
+use crate::kernels::random::Random;
+use crate::privilege::object::require_schema;
+use crate::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
+use crate::shared::activity::Activity;
+use crate::shared::{NodeView, Sessions};
+use crate::types::format::OutputFormat;
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError, SqlState};
+use effects::{CurrentCache, Effects};
+use kept::Kept;
+use locks::SessionLocks;
+use sequences::SessionSequences;
+use std::sync::Arc;
+
+/// Shared by every part of one statement's execution.
+#[derive(Clone, Debug)]
+pub struct SessionInfo {
+    /// Process id as the client sees it (BackendKeyData).
+    pub pid: i32,
+    /// The catalog as of the statement: values that name objects are read and printed through it.
+    pub catalog: Arc<CatalogSnapshot>,
+    pub database: Oid,
+    pub database_name: Arc<str>,
+    pub role: Oid,
+    pub role_name: Arc<str>,
+    /// Who logged in.
+    pub authenticated: Oid,
+    /// Who acts where SET ROLE has not changed that.
+    pub session_role: Oid,
+    pub session_role_name: Arc<str>,
+    pub superuser: bool,
+    pub behalf: Behalf,
+    /// While a function runs that has changed settings: the version of `effects` that this is, and what it began as.
+    pub changed_from: Option<(u64, Arc<SessionInfo>)>,
+    pub current_cache: CurrentCache,
+    /// Schemas of `search_path` that exist, in order, without the implicit `pg_catalog`.
+    pub search_path: Arc<[Oid]>,
+    /// Start of the transaction, microseconds since 2000-01-01 UTC: `now()`.
+    pub transaction_start: i64,
+    /// Start of the statement, same unit: `statement_timestamp()`.
+    pub statement_start: i64,
+    pub format: OutputFormat,
+    /// `None`: wait for locks without limit.
+    pub lock_timeout: Option<std::time::Duration>,
+    pub read_from: ReadFrom,
+    pub tracking: Tracking,
+    /// What `currval` and `lastval` answer.
+    pub sequences: Arc<SessionSequences>,
+    /// What `pg_sleep` asked for and the executor has still to wait.
+    pub nap: Arc<Nap>,
+    /// What functions asked for and the session has still to do.
+    pub effects: Arc<Effects>,
+    pub random: Arc<Random>,
+    /// Prepared statements and cursors.
+    pub kept: Arc<Kept>,
+    /// `pg_trigger_depth`.
+    pub trigger_depth: Arc<TriggerDepth>,
+    /// All sessions of the node, this one among them.
+    pub sessions: Arc<Sessions>,
+    /// `None` in nobody's session.
+    pub node: Option<Arc<NodeView>>,
+    /// Advisory locks, held and asked for.
+    pub locks: Arc<SessionLocks>,
+    /// Every setting by lower-case name, for `current_setting` and `pg_settings`.
+    pub settings: Arc<SettingsSnapshot>,
+    pub origins: Origins,
+    /// The step of a saga that the statement belongs to.
+    pub saga: Option<Arc<RunningStep>>,
+}
+
+/// Settings that decide what a plan does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PlanSettings {
+    /// `row_security`: queries leave out the rows that policies hide, rather than fail.
+    pub hides_rows: bool,
+    /// `session_replication_role`: foreign keys and ordinary triggers have done their work elsewhere.
+    pub is_replica: bool,
+    /// `phantom.read_from`: the plan has to tell whether it can run elsewhere.
+    pub may_travel: bool,
+}
+
+impl SessionInfo {
+    pub fn plan_settings(&self) -> PlanSettings {
+        PlanSettings {
+            hides_rows: self.settings.get("row_security").is_none_or(|value| value == "on"),
+            is_replica: self.settings.get("session_replication_role").is_some_and(|value| value == "replica"),
+            may_travel: self.read_from != ReadFrom::Leader,
+        }
+    }
+
+    /// Nobody's session: for expressions of the catalog that mean the same to everybody.
+    pub fn neutral() -> SessionInfo {
+        let nobody: Arc<str> = Arc::from("");
+        SessionInfo {
+            pid: 0,
+            catalog: Arc::default(),
+            database: Oid::NONE,
+            database_name: nobody.clone(),
+            role: Oid::NONE,
+            role_name: nobody.clone(),
+            authenticated: Oid::NONE,
+            session_role: Oid::NONE,
+            session_role_name: nobody,
+            superuser: false,
+            behalf: Behalf::Session,
+            changed_from: None,
+            current_cache: CurrentCache::default(),
+            search_path: Arc::from([Oid::PUBLIC]),
+            transaction_start: 0,
+            statement_start: 0,
+            format: OutputFormat::default(),
+            lock_timeout: None,
+            read_from: ReadFrom::Leader,
+            tracking: Tracking::default(),
+            sequences: Arc::default(),
+            nap: Arc::default(),
+            locks: Arc::default(),
+            effects: Arc::default(),
+            random: Arc::default(),
+            kept: Arc::default(),
+            trigger_depth: Arc::default(),
+            sessions: Arc::default(),
+            node: None,
+            settings: Arc::default(),
+            origins: Origins::default(),
+            saga: None,
+        }
+    }
+
+    /// Tells others who the session is: the role that logged in, whatever role it acts as later.
+    pub fn introduce(&self, activity: &mut Activity) {
+        activity.database = self.database;
+        activity.database_name = self.database_name.clone();
+        activity.role = self.authenticated;
+        activity.role_name = self.role_name.clone();
+        activity.application_name = self.application_name().to_owned();
+    }
+
+    pub fn application_name(&self) -> &str {
+        self.settings.get("application_name").map_or("", String::as_str)
+    }
+
+    /// The schema of the session's temporary objects, once there is one.
+    pub fn temporary_schema(&self, catalog: &CatalogSnapshot) -> Option<Oid> {
+        catalog.schema(&self.temporary_schema_name())
+    }
+
+    /// Whether a schema holds the temporary objects of another session.
+    pub fn is_others_schema(&self, schema: Oid, catalog: &CatalogSnapshot) -> bool {
+        catalog.is_temporary(schema) && self.temporary_schema(catalog) != Some(schema)
+    }
+
+    /// The schemas of a search path, the session's own where the path names it.
+    pub fn schemas(&self, path: &[Oid], catalog: &CatalogSnapshot) -> Vec<Oid> {
+        let one = |schema: &Oid| match *schema {
+            Oid::PG_TEMP => self.temporary_schema(catalog),
+            schema => Some(schema),
+        };
+        path.iter().filter_map(one).collect()
+    }
+
+    /// Where an unqualified relation or type is looked for: the session's own come first, unless the path says where.
+    pub fn searched(&self, path: &[Oid], catalog: &CatalogSnapshot) -> Vec<Oid> {
+        let mut schemas = self.schemas(path, catalog);
+        let own = self.temporary_schema(catalog).filter(|own| !schemas.contains(own));
+        schemas.splice(0..0, own);
+        schemas
+    }
+
+    /// Its name: sessions have numbers of their own.
+    pub fn temporary_schema_name(&self) -> String {
+        format!("pg_temp_{}", self.pid)
+    }
+
+    /// Waits for what functions have asked for so far: time to pass, locks. To be called before a row
+    /// that they stand in goes out.
+    pub async fn settle(&self) -> crate::Result<()> {
+        self.nap.wait().await;
+        self.locks.settle(self.lock_timeout()).await
+    }
+}
+
+/// The schemas of `search_path` that exist and that a role may use.
+pub(crate) fn schemas_of(
+    catalog: &CatalogSnapshot,
+    settings: &SettingsSnapshot,
+    role: Oid,
+    role_name: &str,
+) -> Arc<[Oid]> {
+    let path = settings.get("search_path").and_then(|path| split_identifiers(path)).unwrap_or_default();
+    usable_schemas(catalog, &path, role, role_name)
+}
+
+pub fn usable_schemas(catalog: &CatalogSnapshot, path: &[String], role: Oid, role_name: &str) -> Arc<[Oid]> {
+    let mut found = Vec::new();
+    for name in path {
+        if name == "pg_temp" {
+            found.push(Oid::PG_TEMP);
+            continue;
+        }
+        let name = if name == "$user" { role_name } else { name.as_str() };
+        if let Some(oid) = catalog.schema(name)
+            && !found.contains(&oid)
+            // Nobody's session reads what definitions mean.
+            && (role == Oid::NONE || require_schema(catalog, role, oid, Privileges::USAGE).is_ok())
+        {
+            found.push(oid);
+        }
+    }
+    found.into()
+}
+
+/// Time that a statement has still to sleep. Kernels do not wait; they ask here, and the executor
+/// waits before the rows go out, where a cancel or a timeout reaches it.
+#[derive(Debug, Default)]
+pub struct Nap(std::sync::atomic::AtomicU64);
+
+impl Nap {
+    pub fn ask(&self, time: std::time::Duration) {
+        let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        let add = |sum: u64| Some(sum.saturating_add(micros));
+        let order = std::sync::atomic::Ordering::Relaxed;
+        // The closure always answers: there is no failure to look at.
+        let _ = self.0.fetch_update(order, order, add);
+    }
+
+    /// Waits for what was asked so far.
+    pub async fn wait(&self) {
+        if self.0.load(std::sync::atomic::Ordering::Relaxed) == 0 {
+            return;
+        }
+        let micros = self.0.swap(0, std::sync::atomic::Ordering::Relaxed);
+        tokio::time::sleep(std::time::Duration::from_micros(micros)).await;
+    }
+
+    /// A new statement owes nothing.
+    pub fn clear(&self) {
+        self.0.store(0, std::sync::atomic::Ordering::Relaxed);
+    }
+}
+
+/// Triggers that run inside of each other.
+#[derive(Debug, Default)]
+pub struct TriggerDepth(std::sync::atomic::AtomicI32);
+
+impl TriggerDepth {
+    /// One more, until the guard goes.
+    pub fn enter(&self) -> InTrigger<'_> {
+        self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        InTrigger(self)
+    }
+
+    pub fn now(&self) -> i32 {
+        self.0.load(std::sync::atomic::Ordering::Relaxed)
+    }
+}
+
+/// A running trigger.
+pub struct InTrigger<'a>(&'a TriggerDepth);
+
+impl Drop for InTrigger<'_> {
+    fn drop(&mut self) {
+        self.0.0.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+    }
+}
+
+/// The step that a statement belongs to.
+#[derive(Debug)]
+pub struct RunningStep {
+    pub saga: i64,
+    /// The same for every attempt, and for no other step: `saga_step_key()`.
+    pub key: String,
+}
+
+/// 55000 outside of a step.
+pub fn running_step<'s>(session: &'s SessionInfo, function: &str) -> Result<&'s RunningStep> {
+    session.saga.as_deref().ok_or_else(|| {
+        let message = format!("{function}() can only be called by a step of a saga");
+        SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    })
+}

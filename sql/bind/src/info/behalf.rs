@@ -1,0 +1,126 @@
+//! The session as an owner has it, for whom a statement runs.
+
+use super::effects::{Effect, SettingChange};
+use super::role::check_identity;
+use super::{SessionInfo, schemas_of};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::privilege::member::is_superuser;
+use crate::settings::{Settings, Source};
+use crate::{Oid, Result};
+use std::sync::Arc;
+
+impl SessionInfo {
+    /// A table's owner at work without a session.
+    pub fn of_absent_owner(catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
+        let nobody = SessionInfo::neutral();
+        SessionInfo { search_path: nobody.search_path.clone(), ..nobody.of_owner(catalog, owner) }
+    }
+
+    /// The session as the owner of a relation has it while he keeps it in order.
+    pub fn of_owner(&self, catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
+        SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, Behalf::Upkeep) }
+    }
+
+    /// The session with the privileges of the server itself, for statements on the server's own tables.
+    pub fn as_server(&self) -> Arc<SessionInfo> {
+        Arc::new(SessionInfo {
+            role: Oid::BOOTSTRAP_ROLE,
+            superuser: true,
+            search_path: Arc::from([]),
+            ..SessionInfo::clone(self)
+        })
+    }
+
+    pub fn acting_as(&self, catalog: &CatalogSnapshot, owner: Oid, behalf: Behalf) -> SessionInfo {
+        let role_name: Arc<str> = catalog.role_by_oid(owner).map_or("", |role| &role.name).into();
+        SessionInfo {
+            search_path: schemas_of(catalog, &self.settings, owner, &role_name),
+            superuser: is_superuser(catalog, owner),
+            role: owner,
+            role_name,
+            behalf,
+            changed_from: None,
+            saga: None,
+            ..SessionInfo::clone(self)
+        }
+    }
+
+    /// The session as the body of a function has it. 42501 for what its caller, or the owner, may not set.
+    pub fn of_function(
+        self: &Arc<SessionInfo>,
+        function: &FunctionDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<SessionInfo> {
+        let caller = self.current(catalog);
+        let info = match function.for_owner {
+            true => {
+                let behalf = if caller.behalf == Behalf::Upkeep { Behalf::Upkeep } else { Behalf::Owner };
+                SessionInfo { saga: caller.saga.clone(), ..caller.acting_as(catalog, function.owner, behalf) }
+            }
+            false => SessionInfo { changed_from: None, ..SessionInfo::clone(&caller) },
+        };
+        match &function.settings[..] {
+            [] => Ok(info),
+            settings => {
+                Ok(SessionInfo { effects: Arc::default(), ..info.under_settings(settings, catalog)? })
+            }
+        }
+    }
+
+    /// The session with other settings, which have to be its own to set.
+    pub fn under_settings(
+        &self,
+        settings: &[(String, String)],
+        catalog: &CatalogSnapshot,
+    ) -> Result<SessionInfo> {
+        let change = |(name, value): &(String, String)| {
+            check_identity(self, catalog, name, value)?;
+            Settings::preview(name, value, Source::Session { superuser: self.superuser })?;
+            Ok(SettingChange { name: name.clone(), value: value.clone(), local: true })
+        };
+        let changes = settings.iter().map(change).collect::<Result<Vec<_>>>()?;
+        Ok(self.clone().changed(&changes, catalog))
+    }
+
+    /// Hands on what the body of a function asked the session for. The settings that the function has of its own go
+    /// back, unless the body has set them for the session.
+    pub fn end_function(&self, body: &SessionInfo, function: &FunctionDescriptor) {
+        if Arc::ptr_eq(&self.effects, &body.effects) {
+            return;
+        }
+        let is_own = |name: &str| function.settings.iter().any(|(own, _)| own.eq_ignore_ascii_case(name));
+        let ends = |effect: &Effect| matches!(effect, Effect::Setting(c) if c.local && is_own(&c.name));
+        let asked = body.effects.take().into_iter();
+        asked.filter(|effect| !ends(effect)).for_each(|effect| self.effects.ask(effect));
+    }
+
+    /// Hands on what the owner's work asked the session for. Its settings end with it.
+    pub fn end_behalf(&self, owner: &SessionInfo) {
+        let lasting = |effect: &Effect| !matches!(effect, Effect::Setting(_));
+        owner.effects.take().into_iter().filter(lasting).for_each(|effect| self.effects.ask(effect));
+    }
+}
+
+/// On whose behalf a statement runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Behalf {
+    /// That of the session's role.
+    #[default]
+    Session,
+    /// That of an owner: of a table, while its rows follow those that they refer to, or of a SECURITY DEFINER function.
+    Owner,
+    /// That of a relation's owner, whatever role keeps the relation in order: PostgreSQL's security-restricted operation.
+    /// Nothing of the session's own may change by what it runs.
+    Upkeep,
+}
+
+impl Behalf {
+    /// Where the session's roles cannot be changed, in the words of PostgreSQL's errors; `None`: they can.
+    pub(crate) fn keeps_role(self) -> Option<&'static str> {
+        match self {
+            Behalf::Session => None,
+            Behalf::Owner => Some("security-definer function"),
+            Behalf::Upkeep => Some("security-restricted operation"),
+        }
+    }
+}

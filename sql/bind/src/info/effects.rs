@@ -1,0 +1,254 @@
+//! What functions ask of their session: kernels change nothing themselves. The session does it when the statement is
+//! done; until then later calls, and the statements of a function's body, see its settings through `SessionInfo::current`.
+
+use super::behalf::Behalf;
+use super::role::NONE;
+use super::{SessionInfo, schemas_of};
+use crate::Oid;
+use crate::catalog::CatalogSnapshot;
+use crate::error::Notice;
+use crate::privilege::member::is_superuser;
+use crate::settings::{Live, SettingsSnapshot, take_over};
+use crate::words::Ending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+#[derive(Debug)]
+pub enum Effect {
+    Setting(SettingChange),
+    Warning(crate::SqlError),
+    /// `pg_notify`.
+    Notify {
+        channel: String,
+        payload: String,
+    },
+    /// `saga_start`: there is work once the transaction has committed.
+    Sagas,
+}
+
+/// `set_config`: one setting's new value, checked already.
+#[derive(Clone, Debug)]
+pub struct SettingChange {
+    pub name: String,
+    pub value: String,
+    /// Until the end of the transaction only.
+    pub local: bool,
+}
+
+/// What a statement asked for.
+#[derive(Debug, Default)]
+pub struct Effects {
+    asked: parking_lot::Mutex<Asked>,
+    /// Of functions that have run inside of an expression.
+    notices: parking_lot::Mutex<Vec<Notice>>,
+    /// Whether there may be settings, and notices: every call of a function asks, and every statement.
+    has_settings: AtomicBool,
+    has_notices: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct Asked {
+    now: Mark,
+    others: Vec<Effect>,
+    /// The versions that there were.
+    versions: u64,
+    /// Those up to this one belong to statements that have ended.
+    adopted: u64,
+    /// What a procedure has committed.
+    committed: Mark,
+}
+
+/// What was asked for at some point, for going back to it.
+#[derive(Clone, Debug, Default)]
+pub struct Mark {
+    /// The newest change of each setting, in their order.
+    settings: Vec<SettingChange>,
+    /// Another one for other settings; 0: there are none.
+    version: u64,
+    others: usize,
+}
+
+impl Asked {
+    fn changed(&mut self) {
+        self.versions += 1;
+        self.now.version = if self.now.settings.is_empty() { 0 } else { self.versions };
+    }
+
+    /// Warnings have been given, whatever happens to the rest.
+    fn back_to(&mut self, mark: Mark) {
+        let since = self.others.split_off(mark.others.min(self.others.len()));
+        self.others.extend(since.into_iter().filter(|effect| matches!(effect, Effect::Warning(_))));
+        self.now = mark;
+    }
+}
+
+impl Effects {
+    pub fn ask(&self, effect: Effect) {
+        let mut asked = self.asked.lock();
+        let change = match effect {
+            Effect::Setting(change) => change,
+            other => return asked.others.push(other),
+        };
+        self.has_settings.store(true, Ordering::Release);
+        // As with SET, what holds for the session ends what holds for the transaction.
+        let stays = |old: &SettingChange| {
+            !old.name.eq_ignore_ascii_case(&change.name) || (change.local && !old.local)
+        };
+        asked.now.settings.retain(stays);
+        asked.now.settings.push(change);
+        asked.changed();
+    }
+
+    pub fn take(&self) -> Vec<Effect> {
+        let mut asked = self.asked.lock();
+        self.has_settings.store(false, Ordering::Release);
+        let versions = asked.versions;
+        let Asked { now, others, .. } =
+            std::mem::replace(&mut *asked, Asked { versions, adopted: versions, ..Asked::default() });
+        now.settings.into_iter().map(Effect::Setting).chain(others).collect()
+    }
+
+    pub fn tell(&self, notice: Notice) {
+        let mut notices = self.notices.lock();
+        notices.push(notice);
+        self.has_notices.store(true, Ordering::Release);
+    }
+
+    pub fn take_notices(&self, into: &mut Vec<Notice>) {
+        if self.has_notices.load(Ordering::Acquire) {
+            let mut notices = self.notices.lock();
+            self.has_notices.store(false, Ordering::Release);
+            into.append(&mut notices);
+        }
+    }
+
+    pub fn mark(&self) -> Mark {
+        let asked = self.asked.lock();
+        Mark { others: asked.others.len(), ..asked.now.clone() }
+    }
+
+    pub fn back_to(&self, mark: Mark) {
+        self.asked.lock().back_to(mark);
+    }
+
+    /// A procedure ends its transaction. What is to happen with the commit is the answer.
+    pub fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
+        let mut asked = self.asked.lock();
+        match ending {
+            Ending::Commit => {
+                asked.now.settings.retain(|change| !change.local);
+                asked.changed();
+                let goes_along =
+                    |effect: &mut Effect| matches!(effect, Effect::Notify { .. } | Effect::Sagas);
+                let announced = asked.others.extract_if(.., goes_along).collect();
+                asked.committed = Mark { others: asked.others.len(), ..asked.now.clone() };
+                announced
+            }
+            Ending::Rollback => {
+                let committed = asked.committed.clone();
+                asked.back_to(committed);
+                vec![]
+            }
+        }
+    }
+}
+
+/// What `SessionInfo::updated` has made last. A copy of the session may be changed, so it begins without.
+#[derive(Debug, Default)]
+pub struct CurrentCache(parking_lot::Mutex<Option<(u64, Arc<SessionInfo>)>>);
+
+impl Clone for CurrentCache {
+    fn clone(&self) -> CurrentCache {
+        CurrentCache::default()
+    }
+}
+
+impl SessionInfo {
+    /// Whether this is what `current` would answer.
+    pub fn is_current(&self) -> bool {
+        if !self.effects.has_settings.load(Ordering::Acquire) {
+            return true;
+        }
+        let asked = self.effects.asked.lock();
+        asked.now.version == self.origin(&asked).map_or(0, |(seen, _)| *seen)
+    }
+
+    /// `changed_from`, unless the session has adopted those changes: a cursor can outlive the statement that made them.
+    fn origin(&self, asked: &Asked) -> Option<&(u64, Arc<SessionInfo>)> {
+        self.changed_from.as_ref().filter(|(seen, _)| *seen > asked.adopted)
+    }
+
+    /// The session as the statement's functions have left it by now.
+    pub fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+        if self.is_current() { self.clone() } else { self.after(&self.effects.asked.lock(), catalog) }
+    }
+
+    /// The same for one call of many; `None` if that is this one.
+    pub fn updated(&self, catalog: &CatalogSnapshot) -> Option<Arc<SessionInfo>> {
+        if self.is_current() {
+            return None;
+        }
+        let (asked, mut cached) = (self.effects.asked.lock(), self.current_cache.0.lock());
+        cached.take_if(|(version, _)| *version != asked.now.version);
+        Some(cached.get_or_insert_with(|| (asked.now.version, self.after(&asked, catalog))).1.clone())
+    }
+
+    fn after(&self, asked: &Asked, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+        let own = || Arc::new(SessionInfo { changed_from: None, ..self.clone() });
+        let base = self.origin(asked).map_or_else(own, |(_, base)| base.clone());
+        if asked.now.settings.is_empty() {
+            return base;
+        }
+        let changed = SessionInfo::clone(&base).changed(&asked.now.settings, catalog);
+        Arc::new(SessionInfo { changed_from: Some((asked.now.version, base)), ..changed })
+    }
+
+    /// How long to wait for a lock, also after a `set_config` of this statement.
+    pub fn lock_timeout(&self) -> Option<std::time::Duration> {
+        if self.is_current() {
+            return self.lock_timeout;
+        }
+        let asked = self.effects.asked.lock();
+        let mut live = Live { lock_timeout: self.lock_timeout, ..Live::default() };
+        for change in asked.now.settings.iter().filter(|it| it.name.eq_ignore_ascii_case("lock_timeout")) {
+            take_over(&change.name, &change.value, &mut live, &mut SettingsSnapshot::default());
+        }
+        live.lock_timeout
+    }
+
+    /// The session after these changes.
+    pub fn changed(mut self, changes: &[SettingChange], catalog: &CatalogSnapshot) -> SessionInfo {
+        let mut shown = SettingsSnapshot::clone(&self.settings);
+        let mut live =
+            Live { format: self.format.clone(), lock_timeout: self.lock_timeout, ..Live::default() };
+        for change in changes {
+            take_over(&change.name, &change.value, &mut live, &mut shown);
+            if self.behalf == Behalf::Session {
+                self.become_other(&change.name.to_lowercase(), &change.value, catalog);
+            }
+        }
+        if self.behalf == Behalf::Session {
+            self.superuser = is_superuser(catalog, self.role);
+            let superuser = if self.superuser { "on" } else { "off" };
+            shown.set("is_superuser".to_owned(), superuser.to_owned());
+        }
+        self.search_path = schemas_of(catalog, &shown, self.role, &self.role_name);
+        (self.format, self.lock_timeout, self.settings) = (live.format, live.lock_timeout, Arc::new(shown));
+        self
+    }
+
+    fn become_other(&mut self, setting: &str, value: &str, catalog: &CatalogSnapshot) {
+        let named = || catalog.role(value).map_or(Oid::NONE, |role| role.oid);
+        match setting {
+            "session_authorization" => {
+                (self.session_role, self.session_role_name) = (named(), value.into());
+                (self.role, self.role_name) = (self.session_role, self.session_role_name.clone());
+            }
+            "role" if value == NONE => {
+                (self.role, self.role_name) = (self.session_role, self.session_role_name.clone());
+            }
+            "role" => (self.role, self.role_name) = (named(), value.into()),
+            _ => {}
+        }
+    }
+}

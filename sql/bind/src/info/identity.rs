@@ -1,0 +1,217 @@
+//! What functions ask of the transaction that they run in, and what it has let others read.
+
+use super::SessionInfo;
+use crate::catalog::TableDescriptor;
+use crate::parse::Isolation;
+use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, Xids};
+use crate::types::Datum;
+use crate::types::transaction::SnapshotParts;
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use storage::Ts;
+use txn::Key;
+
+/// The transaction of one session, as functions see it. They run inside of statements, which have the transaction
+/// itself.
+#[derive(Default)]
+pub struct TxnIdentity {
+    state: Mutex<State>,
+    /// Counts the session's transactions.
+    number: AtomicU64,
+    /// How many transactions had ended when the statement's snapshot was taken.
+    ended: AtomicU64,
+    /// Who acts in it.
+    role: AtomicU32,
+}
+
+#[derive(Default)]
+struct State {
+    /// The snapshot, where one lasts over statements.
+    snapshot: Option<Ts>,
+    modes: Option<Modes>,
+    /// Savepoints that are open.
+    depth: usize,
+    exports: Option<Exports>,
+    xid: Option<RunningXid>,
+    /// What the snapshot of a transaction that keeps it sees.
+    sees: Option<XidSnapshot>,
+    cursors: FxHashMap<String, Standing>,
+}
+
+/// Where a cursor of the transaction stands.
+struct Standing {
+    /// The tables that its rows come from.
+    tables: Vec<Oid>,
+    /// Their rows' keys; `None`: it is on no row.
+    row: Option<Vec<Option<Key>>>,
+}
+
+impl std::fmt::Debug for TxnIdentity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("TxnIdentity")
+    }
+}
+
+impl TxnIdentity {
+    /// A transaction that keeps its snapshot has got it; `sees` was asked for before.
+    pub fn reads_at(&self, snapshot: Ts, sees: Option<XidSnapshot>) {
+        let mut state = self.state.lock();
+        (state.snapshot, state.sees) = (Some(snapshot), sees);
+    }
+
+    pub fn acts_as(&self, role: Oid) {
+        self.role.store(role.0, Ordering::Relaxed);
+    }
+
+    /// The role whose rights decide what it is told.
+    pub fn role(&self) -> Oid {
+        Oid(self.role.load(Ordering::Relaxed))
+    }
+
+    /// A statement is about to take its snapshot, when so many transactions have ended.
+    pub fn begin_statement(&self, ended: u64) {
+        self.ended.store(ended, Ordering::Relaxed);
+    }
+
+    /// The transaction's number; it gets one if it has none.
+    pub fn xid(&self, session: &SessionInfo) -> Result<u64> {
+        let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a transaction without a node"))?;
+        self.assign(&node.xids)
+    }
+
+    /// As `xid`.
+    pub fn assign(&self, xids: &Arc<Xids>) -> Result<u64> {
+        let mut state = self.state.lock();
+        if let Some(assigned) = &state.xid {
+            return Ok(assigned.xid);
+        }
+        let assigned = xids.assign()?;
+        Ok(state.xid.insert(assigned).xid)
+    }
+
+    pub fn assigned_xid(&self) -> Option<u64> {
+        self.state.lock().xid.as_ref().map(|assigned| assigned.xid)
+    }
+
+    /// The number goes with the transaction.
+    pub fn take_xid(&self) -> Option<RunningXid> {
+        self.state.lock().xid.take()
+    }
+
+    /// The transactions that the statement's snapshot sees.
+    pub fn xids(&self, session: &SessionInfo) -> Result<SnapshotParts> {
+        let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a snapshot without a node"))?;
+        let kept = self.state.lock().sees.clone();
+        let sees = match kept {
+            Some(sees) => sees,
+            None => node.xids.seen_since(self.ended.load(Ordering::Relaxed))?,
+        };
+        Ok(SnapshotParts { oldest: sees.oldest, next: sees.next, running: sees.running })
+    }
+
+    /// A statement begins under these modes, with so many savepoints open.
+    pub fn enter(&self, modes: Modes, depth: usize) {
+        let mut state = self.state.lock();
+        (state.modes, state.depth) = (Some(modes), depth);
+    }
+
+    /// The value of a setting that is state of the transaction.
+    pub fn setting(&self, name: &str) -> Option<&'static str> {
+        self.state.lock().modes.as_ref()?.setting(name)
+    }
+
+    /// `pg_export_snapshot`.
+    pub fn export(&self, session: &SessionInfo) -> Result<String> {
+        let Some(node) = &session.node else { return Err(SqlError::internal("a snapshot without a node")) };
+        let mut state = self.state.lock();
+        if state.depth > 0 {
+            let message = "cannot export a snapshot from a subtransaction";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        let modes = state.modes;
+        // READ COMMITTED has a new snapshot at each statement: any moment of this one will do.
+        let ts = state.snapshot.unwrap_or_else(|| node.db.snapshot_ts());
+        let snapshot = ExportedSnapshot {
+            view: node.db.view(ts).pinned(),
+            catalog: session.catalog.clone(),
+            database: session.database,
+            isolation: modes.map_or(Isolation::ReadCommitted, |modes| modes.isolation),
+            read_only: modes.is_some_and(|modes| modes.read_only),
+        };
+        let exports = state.exports.get_or_insert_with(|| Exports::new(node.exported.clone()));
+        exports.add(session.pid, self.number(), snapshot)
+    }
+
+    /// Which one of the session's transactions this is.
+    pub fn number(&self) -> u64 {
+        self.number.load(Ordering::Relaxed) + 1
+    }
+
+    /// A cursor has moved. `row`: the keys of its tables' rows, as values.
+    pub fn place_cursor(&self, name: &str, tables: &[Oid], row: Option<&[Datum]>) {
+        let key = |value: &Datum| match value {
+            Datum::Bytes(key) => Some(Key::copy_from_slice(key)),
+            _ => None,
+        };
+        let row = row.map(|keys| keys.iter().map(key).collect());
+        let standing = Standing { tables: tables.to_vec(), row };
+        self.state.lock().cursors.insert(name.to_owned(), standing);
+    }
+
+    pub fn forget_cursor(&self, name: &str) {
+        self.state.lock().cursors.remove(name);
+    }
+
+    /// WHERE CURRENT OF: the key of the table's row where a cursor stands.
+    pub fn current_row(&self, cursor: &str, table: &TableDescriptor) -> Result<Key> {
+        let state = self.state.lock();
+        let refused = |code, message| Err(SqlError::new(code, message));
+        let Some(standing) = state.cursors.get(cursor) else {
+            return refused(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{cursor}\" does not exist"));
+        };
+        let Some(at) = standing.tables.iter().position(|known| *known == table.oid) else {
+            let message =
+                format!("cursor \"{cursor}\" is not a simply updatable scan of table \"{}\"", table.name);
+            return refused(SqlState::INVALID_CURSOR_STATE, message);
+        };
+        match standing.row.as_ref().and_then(|row| row.get(at)).cloned().flatten() {
+            Some(key) => Ok(key),
+            None => {
+                let message = format!("cursor \"{cursor}\" is not positioned on a row");
+                refused(SqlState::INVALID_CURSOR_STATE, message)
+            }
+        }
+    }
+
+    /// The transaction has ended.
+    pub fn end(&self) {
+        self.number.fetch_add(1, Ordering::Relaxed);
+        // What ends with it asks others for their locks.
+        let ended = std::mem::take(&mut *self.state.lock());
+        drop(ended);
+    }
+}
+
+/// `SET TRANSACTION`'s modes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Modes {
+    pub isolation: Isolation,
+    pub read_only: bool,
+    pub deferrable: bool,
+}
+
+impl Modes {
+    /// The value of a setting that is state of the transaction; `None` for any other.
+    pub fn setting(&self, name: &str) -> Option<&'static str> {
+        let on_off = |on| if on { "on" } else { "off" };
+        match name {
+            "transaction_isolation" => Some(self.isolation.name()),
+            "transaction_read_only" => Some(on_off(self.read_only)),
+            "transaction_deferrable" => Some(on_off(self.deferrable)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! What a session keeps by name, as `pg_prepared_statements` and `pg_cursors` show it: statements and portals themselves belong
+//! to the session, which is at work while a statement looks here.
+
+use super::opened::{CursorState, Opened};
+use crate::Oid;
+use crate::types::{self, Datum};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+#[derive(Default)]
+pub struct Kept {
+    statements: Mutex<BTreeMap<Box<str>, KeptStatement>>,
+    pub(super) cursors: Mutex<BTreeMap<Box<str>, KeptCursor>>,
+    pub(super) opened: Opened,
+    /// The running statement has the unnamed portal: it came by the extended protocol.
+    in_portal: AtomicBool,
+}
+
+pub struct KeptStatement {
+    pub text: Arc<str>,
+    pub params: Vec<Oid>,
+    pub from_sql: bool,
+    pub uses: Arc<AtomicU64>,
+    pub since: i64,
+    /// Uses that the plan had before it got the name.
+    pub used_before: u64,
+}
+
+pub struct KeptCursor {
+    pub text: Arc<str>,
+    pub hold: bool,
+    pub binary: bool,
+    pub scroll: bool,
+    pub since: i64,
+    /// `None` while it is moved, and for a portal of the protocol.
+    pub state: Option<CursorState>,
+}
+
+impl std::fmt::Debug for Kept {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Kept").finish_non_exhaustive()
+    }
+}
+
+impl Kept {
+    /// A plan that is made again keeps the time and the uses of the first.
+    pub fn put_statement(&self, name: &str, statement: KeptStatement) {
+        let mut statements = self.statements.lock();
+        match statements.get_mut(name) {
+            Some(known) => known.uses = statement.uses,
+            None => drop(statements.insert(name.into(), statement)),
+        }
+    }
+
+    pub fn remove_statement(&self, name: &str) {
+        self.statements.lock().remove(name);
+    }
+
+    pub fn remove_statements(&self) {
+        self.statements.lock().clear();
+    }
+
+    pub fn put_cursor(&self, name: &str, cursor: impl FnOnce() -> KeptCursor) {
+        let mut cursors = self.cursors.lock();
+        if !cursors.contains_key(name) {
+            cursors.insert(name.into(), cursor());
+        }
+    }
+
+    pub fn remove_cursor(&self, name: &str) {
+        self.cursors.lock().remove(name);
+    }
+
+    /// Keeps the cursors of these names.
+    pub fn retain_cursors(&self, keep: impl Fn(&str) -> bool) {
+        self.cursors.lock().retain(|name, _| keep(name));
+    }
+
+    pub fn set_in_portal(&self, is: bool) {
+        self.in_portal.store(is, Ordering::Relaxed);
+    }
+
+    /// The rows of `pg_prepared_statements`.
+    pub(crate) fn statement_rows(&self) -> Vec<Vec<Datum>> {
+        let row = |name: &str, kept: &KeptStatement| {
+            let types = kept.params.iter().map(|ty| Datum::Oid(*ty)).collect();
+            // Every plan here is one for all values.
+            let uses = kept.uses.load(Ordering::Relaxed).saturating_sub(kept.used_before);
+            vec![
+                Datum::text(name),
+                Datum::text(&*kept.text),
+                Datum::Timestamp(kept.since),
+                Datum::Array(Arc::new(types::ArrayValue::of(Oid::REGTYPE, types))),
+                Datum::Bool(kept.from_sql),
+                Datum::Int8(uses as i64),
+                Datum::Int8(0),
+            ]
+        };
+        self.statements.lock().iter().map(|(name, kept)| row(name, kept)).collect()
+    }
+
+    /// The rows of `pg_cursors`; `running`: the text in hand and its start.
+    pub(crate) fn cursor_rows(&self, running: Option<(String, i64)>) -> Vec<Vec<Datum>> {
+        let row = |name: &str, cursor: &KeptCursor| {
+            vec![
+                Datum::text(name),
+                Datum::text(&*cursor.text),
+                Datum::Bool(cursor.hold),
+                Datum::Bool(cursor.binary),
+                Datum::Bool(cursor.scroll),
+                Datum::Timestamp(cursor.since),
+            ]
+        };
+        let own = running.filter(|_| self.in_portal.load(Ordering::Relaxed)).map(|(text, since)| {
+            let cursor = KeptCursor {
+                text: text.into(),
+                hold: false,
+                binary: false,
+                scroll: false,
+                since,
+                state: None,
+            };
+            row("", &cursor)
+        });
+        self.cursors.lock().iter().map(|(name, cursor)| row(name, cursor)).chain(own).collect()
+    }
+}

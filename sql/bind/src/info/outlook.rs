@@ -1,0 +1,40 @@
+//! What a text means to a session: sessions with the same outlook share what has been bound and planned of it.
+
+use super::SessionInfo;
+use crate::Oid;
+use crate::catalog::CatalogSnapshot;
+use std::sync::Arc;
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Outlook {
+    role: Oid,
+    /// Which changes of a transaction's own the catalog has.
+    local_version: u32,
+    search_path: Arc<[Oid]>,
+    /// The session's own tables come before those of the search path.
+    temporary: Option<Oid>,
+    settings: [Option<String>; SETTINGS.len()],
+}
+
+/// Those by which constants and names are read, and those that the planner asks.
+const SETTINGS: [&str; 7] = [
+    "timezone",
+    "datestyle",
+    "intervalstyle",
+    "row_security",
+    "session_replication_role",
+    "phantom.executor",
+    "plpgsql.variable_conflict",
+];
+
+impl Outlook {
+    pub fn of(session: &SessionInfo, catalog: &CatalogSnapshot) -> Outlook {
+        Outlook {
+            role: session.role,
+            local_version: catalog.local_version,
+            search_path: session.search_path.clone(),
+            temporary: session.temporary_schema(catalog),
+            settings: SETTINGS.map(|name| session.settings.get(name).cloned()),
+        }
+    }
+}

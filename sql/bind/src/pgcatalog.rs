@@ -1,0 +1,101 @@
+//! `pg_catalog` and `information_schema`: PostgreSQL 15's relations as virtual tables over the
+//! catalog snapshot of a statement.
+//!
+//! The way of `SELECT … FROM pg_class`: the binder finds the relation with `virtual_table` and binds
+//! its OID (`FromKind::Virtual`); the executors ask the node's `CatalogShelf` for its rows.
+//!
+//! - `source`: where each relation of `catalog::builtin` gets its rows; `kept`: rows in memory, with indexes.
+//! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
+//!   `aggregate`, `cast`, `collation`,
+//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
+//!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
+//! - `information_schema`: the views of the SQL standard.
+//! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
+
+mod activity;
+mod aggregate;
+mod attribute;
+mod backups;
+pub mod cast;
+mod cluster;
+pub mod collation;
+mod column_statistics;
+pub mod comment;
+mod constraint;
+mod database;
+pub mod deparse;
+pub mod depend;
+pub mod expression;
+pub mod extension;
+pub mod group_statistics;
+pub mod index;
+pub(crate) mod information_schema;
+mod jobs;
+mod kept;
+pub(crate) mod key_triggers;
+mod locks;
+pub mod partition;
+pub mod policy;
+pub mod privilege;
+pub mod query;
+pub mod relation;
+mod role;
+pub mod routine;
+mod saga;
+mod sequence;
+mod settings;
+pub mod source;
+mod statistics;
+pub mod trigger;
+pub mod types;
+pub(crate) mod updatable;
+pub mod views;
+
+#[cfg(test)]
+mod tests;
+
+pub use attribute::type_storage;
+pub use deparse::index_columns;
+pub use expression::{condition, query_expression};
+pub use index::{class_for, class_name, class_of, class_shown, operator_family};
+pub use kept::CatalogShelf;
+pub use kept::{CatalogRows, KeyValues};
+pub use views::bound_view;
+pub(crate) use views::{builtin_index_definition, view_definition};
+
+use crate::Oid;
+use crate::bind::Names;
+use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::info::SessionInfo;
+use crate::shared::SequenceState;
+use crate::statistics::StatisticsStore;
+
+/// Where sequences stand, by OID.
+pub type SequenceStates = rustc_hash::FxHashMap<Oid, SequenceState>;
+
+/// What the contents of a virtual table depend on.
+#[derive(Clone, Copy)]
+pub struct CatalogCx<'a> {
+    pub catalog: &'a CatalogSnapshot,
+    pub session: &'a SessionInfo,
+    /// Where sequences stand, for the tables that show it.
+    pub sequences: &'a SequenceStates,
+    /// What ANALYZE found, for the tables that show it.
+    pub statistics: Option<&'a StatisticsStore>,
+}
+
+impl<'a> CatalogCx<'a> {
+    /// Names as this session sees them.
+    pub fn names(&self) -> Names<'a> {
+        Names { catalog: self.catalog, session: self.session }
+    }
+
+    /// What `pick` takes of the catalog's objects, by OID.
+    fn all<T>(&self, pick: impl Fn(&'a Descriptor) -> Option<T>) -> Vec<T> {
+        let catalog = self.catalog;
+        let mut found: Vec<(Oid, T)> =
+            catalog.objects().filter_map(|object| Some((object.oid(), pick(object)?))).collect();
+        found.sort_unstable_by_key(|(oid, _)| *oid);
+        found.into_iter().map(|(_, picked)| picked).collect()
+    }
+}

@@ -1,0 +1,133 @@
+//! `pg_description`.
+
+use super::CatalogCx;
+use super::cast::PG_CAST;
+use super::collation::PG_COLLATION;
+use super::extension::PG_EXTENSION;
+use super::relation::PG_CLASS;
+use crate::catalog::builtin::value::{name, oid};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::{Column, Descriptor, TableDescriptor, TypeDefinition};
+use crate::oid::derived;
+use crate::types::Datum;
+use crate::{Oid, Result};
+
+pub(crate) const PG_AUTHID: Oid = Oid(1260);
+pub(crate) const PG_DATABASE: Oid = Oid(1262);
+pub(crate) const PG_TYPE: Oid = Oid(1247);
+pub(crate) const PG_PROC: Oid = Oid(1255);
+pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
+pub(crate) const PG_NAMESPACE: Oid = Oid(2615);
+const PG_STATISTIC_EXT: Oid = Oid(3381);
+pub(crate) const PG_TRIGGER: Oid = Oid(2620);
+
+/// All comments, or those of the object of that OID.
+pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
+    let mut rows = match only {
+        Oid::NONE => builtin::rows("pg_description").to_vec(),
+        only => builtin::rows_of("pg_description", 0, only),
+    };
+    for cast in cx.catalog.casts().iter().filter(|cast| only == Oid::NONE || only == cast.oid) {
+        rows.extend(
+            cast.comment.iter().map(|text| vec![oid(cast.oid), oid(PG_CAST), Datum::Int4(0), name(text)]),
+        );
+    }
+    let found = cx.catalog.get(only).or_else(|| cx.catalog.type_descriptor(only));
+    let mut objects: Vec<_> = match found {
+        Some(found) => vec![found],
+        None if only != Oid::NONE && only < Oid::FIRST_USER => vec![],
+        // A constraint or trigger stands in its table.
+        None => cx.catalog.objects().collect(),
+    };
+    objects.sort_unstable_by_key(|d| d.oid());
+    for descriptor in objects {
+        of(descriptor, &mut |class, object, column, comment| {
+            if let Some(text) = comment
+                && (only == Oid::NONE || only == object)
+            {
+                rows.push(vec![oid(object), oid(class), Datum::Int4(i32::from(column)), name(text)]);
+            }
+        });
+    }
+    Ok(rows)
+}
+
+/// `pg_shdescription`: what roles and databases are, which belong to no database. PostgreSQL's own databases keep the
+/// comment that they came with until they get another one.
+pub fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let row = |object: Oid, class: Oid, text: &String| vec![oid(object), oid(class), name(text)];
+    let own = cx.all(|descriptor| match descriptor {
+        Descriptor::Database(d) => d.comment.as_ref().map(|text| row(d.oid, PG_DATABASE, text)),
+        Descriptor::Role(r) => r.comment.as_ref().map(|text| row(r.oid, PG_AUTHID, text)),
+        _ => None,
+    });
+    let is_own = |came: &&Row| own.iter().any(|row| same(&row[0], &came[0]));
+    let mut rows: Vec<Row> =
+        builtin::rows("pg_shdescription").iter().filter(|row| !is_own(row)).cloned().collect();
+    rows.extend(own);
+    Ok(rows)
+}
+
+fn same(one: &Datum, other: &Datum) -> bool {
+    matches!((one, other), (Datum::Oid(one), Datum::Oid(other)) if one == other)
+}
+
+/// Hands over catalog, object, column and comment of everything that a descriptor holds.
+fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String>)) {
+    match descriptor {
+        Descriptor::Table(t) => of_table(t, add),
+        Descriptor::View(v) => {
+            add(PG_CLASS, v.oid, 0, &v.comment);
+            of_columns(v.oid, &v.columns, add);
+            v.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
+        }
+        Descriptor::Composite(t) => {
+            add(PG_TYPE, derived::row_type(t.oid), 0, &t.comment);
+            of_columns(t.oid, &t.columns, add);
+        }
+        Descriptor::Index(i) => {
+            add(PG_CLASS, i.oid, 0, &i.comment);
+            add(PG_CONSTRAINT, i.constraint, 0, &i.constraint_comment);
+        }
+        Descriptor::Sequence(s) => add(PG_CLASS, s.oid, 0, &s.comment),
+        Descriptor::Schema(s) if s.oid != Oid::PUBLIC => add(PG_NAMESPACE, s.oid, 0, &s.comment),
+        Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
+        Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
+        Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
+        Descriptor::Type(t) => {
+            add(PG_TYPE, t.oid, 0, &t.comment);
+            if let TypeDefinition::Domain(domain) = &t.definition {
+                domain.checks.iter().for_each(|c| add(PG_CONSTRAINT, c.oid, 0, &c.comment));
+            }
+        }
+        Descriptor::Schema(_)
+        | Descriptor::Database(_)
+        | Descriptor::Role(_)
+        | Descriptor::Successor(_)
+        | Descriptor::Saga(_) => {}
+    }
+}
+
+fn of_table(table: &TableDescriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String>)) {
+    add(PG_CLASS, table.oid, 0, &table.comment);
+    of_columns(table.oid, &table.columns, add);
+    let keys = table.foreign_keys.iter().map(|k| (k.oid, &k.comment));
+    let checks = table.checks.iter().map(|c| (c.oid, &c.comment));
+    keys.chain(checks).for_each(|(oid, comment)| add(PG_CONSTRAINT, oid, 0, comment));
+    table.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
+    table.statistics.iter().for_each(|s| add(PG_STATISTIC_EXT, s.oid, 0, &s.comment));
+}
+
+fn of_columns(relation: Oid, columns: &[Column], add: &mut dyn FnMut(Oid, Oid, i16, &Option<String>)) {
+    columns.iter().for_each(|column| add(PG_CLASS, relation, column.number, &column.comment));
+}
+
+/// The comment on an object of a catalog, or on its column.
+pub fn find(cx: &CatalogCx<'_>, object: Oid, class: Option<Oid>, column: i32) -> Result<Datum> {
+    let matches = |row: &Row| {
+        class.is_none_or(|class| matches!(row[1], Datum::Oid(found) if found == class))
+            && matches!(row[2], Datum::Int4(found) if found == column)
+    };
+    let found = rows(cx, object)?.into_iter().find(matches);
+    Ok(found.and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
+}

@@ -1,0 +1,228 @@
+//! Rows of the system catalogs as queries look them up: computed once, with an index on each column that was asked for.
+//!
+//! Rows that only tell of definitions are kept for all sessions, those of the versions of the catalog that were asked
+//! for last. What also depends on a session (its settings, its role's privileges) is computed for each query.
+
+use super::{CatalogCx, source};
+use crate::catalog::builtin::Row;
+use crate::catalog::{VirtualColumn, VirtualTable};
+use crate::types::{self, Datum};
+use crate::{Oid, Result};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use storage::Ts;
+
+/// Rows that are kept altogether: about 1 KiB each.
+const MOST_ROWS: usize = 30_000;
+/// Rows of a key that are so few that no other key is looked at.
+const FEW: usize = 4;
+/// Objects of a database beyond which rows that belong to one of them are computed alone.
+const MANY_OBJECTS: usize = 1000;
+
+/// Catalogs whose rows tell of definitions, in the names of a search path, and of statistics.
+const OF_DEFINITIONS: &[&str] = &[
+    "pg_attrdef",
+    "pg_attribute",
+    "pg_auth_members",
+    "pg_authid",
+    "pg_class",
+    "pg_constraint",
+    "pg_database",
+    "pg_depend",
+    "pg_description",
+    "pg_enum",
+    "pg_index",
+    "pg_inherits",
+    "pg_namespace",
+    "pg_proc",
+    "pg_rewrite",
+    "pg_roles",
+    "pg_sequence",
+    "pg_trigger",
+    "pg_type",
+];
+
+/// The places of rows by the hash of their value in a column.
+type Index = FxHashMap<u64, Vec<u32>>;
+
+/// What a column may be equal to.
+pub struct KeyValues {
+    pub position: usize,
+    pub values: Vec<Datum>,
+}
+
+/// Rows of one relation.
+pub struct CatalogRows {
+    /// Whether no row is missing.
+    whole: bool,
+    rows: Cow<'static, [Row]>,
+    columns: &'static [VirtualColumn],
+    /// By position of the column.
+    indexes: Mutex<FxHashMap<usize, Arc<Index>>>,
+}
+
+impl CatalogRows {
+    pub fn new(rows: impl Into<Cow<'static, [Row]>>, columns: &'static [VirtualColumn]) -> CatalogRows {
+        CatalogRows { whole: true, rows: rows.into(), columns, indexes: Mutex::default() }
+    }
+
+    /// The same with others behind them.
+    pub fn with(&self, more: Vec<Row>) -> CatalogRows {
+        let rows: Vec<Row> = self.rows.iter().cloned().chain(more).collect();
+        CatalogRows { whole: self.whole, ..CatalogRows::new(rows, self.columns) }
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.whole
+    }
+
+    pub fn all(&self) -> &[Row] {
+        &self.rows
+    }
+
+    /// Calls `visit` for the rows that have one of a key's values, and perhaps for others; of several keys the one with
+    /// the fewest rows counts.
+    pub fn each(&self, keys: &[KeyValues], visit: &mut dyn FnMut(&Row) -> Result<()>) -> Result<()> {
+        let mut least: Option<(usize, Arc<Index>, Vec<u64>)> = None;
+        for KeyValues { position, values } in keys {
+            let ty = self.type_of(*position);
+            let hashes = values.iter().filter(|value| !value.is_null()).map(|value| types::hash(ty, value));
+            let mut hashes: Vec<u64> = hashes.collect();
+            hashes.sort_unstable();
+            hashes.dedup();
+            let index = self.index(*position);
+            let count: usize = hashes.iter().filter_map(|hash| index.get(hash)).map(Vec::len).sum();
+            if least.as_ref().is_none_or(|(known, ..)| count < *known) {
+                least = Some((count, index, hashes));
+            }
+            if count < FEW {
+                break;
+            }
+        }
+        let Some((_, index, hashes)) = least else { return self.rows.iter().try_for_each(visit) };
+        let places = hashes.iter().filter_map(|hash| index.get(hash)).flatten();
+        places.map(|at| &self.rows[*at as usize]).try_for_each(visit)
+    }
+
+    fn type_of(&self, position: usize) -> Oid {
+        self.columns.get(position).map_or(Oid::UNKNOWN, |column| column.ty.oid)
+    }
+
+    fn index(&self, position: usize) -> Arc<Index> {
+        let mut indexes = self.indexes.lock();
+        let index = indexes.entry(position).or_insert_with(|| {
+            let mut index = Index::default();
+            for (at, row) in (0..).zip(self.rows.iter()) {
+                if let Some(value) = row.get(position).filter(|value| !value.is_null()) {
+                    index.entry(types::hash(self.type_of(position), value)).or_default().push(at);
+                }
+            }
+            Arc::new(index)
+        });
+        index.clone()
+    }
+}
+
+impl std::fmt::Debug for CatalogRows {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} rows", self.rows.len())
+    }
+}
+
+/// What rows of definitions depend on.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Seen {
+    database: Oid,
+    version: Ts,
+    local_version: u32,
+    path: Vec<Oid>,
+    statistics: u64,
+}
+
+impl Seen {
+    fn of(cx: &CatalogCx<'_>) -> Seen {
+        Seen {
+            database: cx.catalog.database,
+            version: cx.catalog.version,
+            local_version: cx.catalog.local_version,
+            path: cx.names().path(),
+            statistics: cx.statistics.map_or(0, |statistics| statistics.version()),
+        }
+    }
+}
+
+struct Kept {
+    relation: Oid,
+    seen: Seen,
+    rows: Arc<CatalogRows>,
+}
+
+/// The kept rows of a node, those asked for last in front.
+#[derive(Default)]
+pub struct CatalogShelf(Mutex<VecDeque<Kept>>);
+
+impl CatalogShelf {
+    /// The rows of a relation as a statement sees them: all, or at least those with the values of `keys`.
+    pub fn rows(
+        &self,
+        table: &'static VirtualTable,
+        cx: &CatalogCx<'_>,
+        keys: &[KeyValues],
+    ) -> Result<Arc<CatalogRows>> {
+        let builtin = source::builtin_rows(table, cx.catalog);
+        let of_definitions = source::is_builtin(table) || OF_DEFINITIONS.contains(&table.name);
+        let is_kept = table.schema == Oid::PG_CATALOG && of_definitions;
+        if !is_kept && builtin.is_none() {
+            return Ok(Arc::new(CatalogRows::new(source::rows(table, cx)?, &table.columns)));
+        }
+        let seen = if builtin.is_some() { Seen::default() } else { Seen::of(cx) };
+        if let Some(rows) = self.find(table.oid, &seen) {
+            return Ok(rows);
+        }
+        if cx.catalog.objects().size_hint().0 > MANY_OBJECTS {
+            let found = keys.iter().find_map(|key| match key.values[..] {
+                [Datum::Oid(oid)] => source::rows_of(table, cx, key.position, oid),
+                _ => None,
+            });
+            if let Some(rows) = found {
+                return Ok(Arc::new(CatalogRows { whole: false, ..CatalogRows::new(rows?, &table.columns) }));
+            }
+        }
+        let rows = Arc::new(match builtin {
+            Some(rows) => CatalogRows::new(rows, &table.columns),
+            None => CatalogRows::new(source::rows(table, cx)?, &table.columns),
+        });
+        self.keep(Kept { relation: table.oid, seen, rows: rows.clone() });
+        Ok(rows)
+    }
+
+    fn find(&self, relation: Oid, seen: &Seen) -> Option<Arc<CatalogRows>> {
+        let mut shelf = self.0.lock();
+        let at = shelf.iter().position(|kept| kept.relation == relation && kept.seen == *seen)?;
+        let kept = shelf.remove(at)?;
+        let rows = kept.rows.clone();
+        shelf.push_front(kept);
+        Some(rows)
+    }
+
+    fn keep(&self, new: Kept) {
+        let mut shelf = self.0.lock();
+        shelf.push_front(new);
+        let mut room = MOST_ROWS;
+        shelf.retain(|kept| {
+            let rows = kept.rows.all().len();
+            let fits = rows <= room;
+            room = room.saturating_sub(rows);
+            fits
+        });
+    }
+}
+
+impl std::fmt::Debug for CatalogShelf {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("CatalogShelf")
+    }
+}

@@ -1,0 +1,50 @@
+//! Privileges as text: the argument of the `has_…_privilege` functions, and lists of them.
+
+use crate::bind::Names;
+use crate::catalog::{AclItem, CatalogSnapshot};
+use crate::privilege::Object;
+use crate::privilege::item::item_text;
+use crate::types::Datum;
+use crate::words::{ObjectKind, Privileges};
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// One alternative of a privilege argument: `SELECT WITH GRANT OPTION`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Wanted {
+    pub privilege: Privileges,
+    pub grant_option: bool,
+}
+
+/// Reads the privilege argument: a comma-separated list, any one of which suffices. 22023 for one that
+/// the kind does not have.
+pub fn parse(kind: ObjectKind, text: &str) -> Result<Vec<Wanted>> {
+    text.split(',')
+        .map(|word| {
+            let upper = word.trim().to_uppercase();
+            let (name, grant_option) = match upper.strip_suffix(" WITH GRANT OPTION") {
+                Some(name) => (name.trim_end(), true),
+                None => (upper.as_str(), false),
+            };
+            let privilege = Privileges::named(name).filter(|one| kind.all().contains(*one));
+            privilege.map(|privilege| Wanted { privilege, grant_option }).ok_or_else(|| {
+                let message = format!("unrecognized privilege type: \"{}\"", word.trim());
+                SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            })
+        })
+        .collect()
+}
+
+/// Whether a role has any of the privileges on an object.
+pub fn allowed(catalog: &CatalogSnapshot, role: Oid, object: &Object<'_>, wanted: &[Wanted]) -> bool {
+    let rights = object.rights(catalog, role);
+    wanted.iter().any(|w| {
+        let set = if w.grant_option { rights.grantable } else { rights.held };
+        set.contains(w.privilege)
+    })
+}
+
+/// A privilege list as a value of `aclitem[]`; null where none is set.
+pub fn acl(names: &Names<'_>, acl: Option<&Vec<AclItem>>) -> Datum {
+    let Some(items) = acl else { return Datum::Null };
+    Datum::array(Oid::ACLITEM, items.iter().map(|item| Datum::text(item_text(item, names.catalog))).collect())
+}

@@ -1,0 +1,330 @@
+//! `pg_class`.
+
+use super::comment::PG_PROC;
+use super::{CatalogCx, column_statistics, partition, privilege};
+use crate::bind::Names;
+use crate::bind::names::{builtin_index, builtin_indexes};
+use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
+use crate::catalog::builtin::{self, Row, rows_of};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, Persistence, TableDescriptor, VirtualTable, virtual_table_by_oid,
+    virtual_tables,
+};
+use crate::oid::derived;
+use crate::privilege::{builtin_acl, extension_acl};
+use crate::types::Datum;
+use crate::words::ReplicaIdentity;
+use crate::{Oid, Result};
+
+/// The table access method that PostgreSQL names `heap`: here rows by key, in the LSM.
+const HEAP: Oid = Oid(2);
+pub(super) const BTREE: Oid = Oid(403);
+/// `pg_class` itself.
+pub use crate::catalog::builtin::PG_CLASS;
+
+/// What differs between the kinds of relations.
+struct Class<'a> {
+    oid: Oid,
+    name: &'a str,
+    schema: Oid,
+    row_type: Oid,
+    /// Of a typed table.
+    of_type: Oid,
+    owner: Oid,
+    method: Oid,
+    file: Oid,
+    has_index: bool,
+    shared: bool,
+    persistence: char,
+    kind: char,
+    columns: usize,
+    checks: usize,
+    /// Views have their rule.
+    rules: bool,
+    triggers: bool,
+    /// A materialized view before its first REFRESH is not.
+    populated: bool,
+    /// Whether policies count, and for the owner too.
+    secured: (bool, bool),
+    has_partitions: bool,
+    /// What a partition takes.
+    bound: Option<String>,
+    is_index_part: bool,
+    replica_identity: ReplicaIdentity,
+    acl: Datum,
+    options: Datum,
+}
+
+impl Class<'_> {
+    fn row(self) -> Row {
+        let is_table = matches!(self.kind, 'r' | 'm' | 'p') && self.oid >= Oid::FIRST_USER;
+        vec![
+            oid(self.oid),
+            name(self.name),
+            oid(self.schema),
+            oid(self.row_type),
+            oid(self.of_type),
+            oid(self.owner),
+            oid(self.method),
+            oid(self.file),
+            oid(if self.shared { Oid(1664) } else { Oid::NONE }),
+            Datum::Int4(0),
+            // Not known, as PostgreSQL has it before the first ANALYZE.
+            Datum::Float4(-1.0),
+            Datum::Int4(0),
+            oid(Oid::NONE),
+            flag(self.has_index),
+            flag(self.shared),
+            letter(self.persistence),
+            letter(self.kind),
+            count(self.columns),
+            count(self.checks),
+            flag(self.rules),
+            flag(self.triggers),
+            flag(self.has_partitions),
+            flag(self.secured.0),
+            flag(self.secured.1),
+            flag(self.populated),
+            letter(match self.replica_identity {
+                _ if !is_table => 'n',
+                ReplicaIdentity::PrimaryKey => 'd',
+                ReplicaIdentity::Index => 'i',
+                ReplicaIdentity::Full => 'f',
+                ReplicaIdentity::Nothing => 'n',
+            }),
+            flag(self.bound.is_some() || self.is_index_part),
+            oid(Oid::NONE),
+            oid(Oid::NONE),
+            oid(Oid::NONE),
+            self.acl,
+            self.options,
+            optional(self.bound),
+        ]
+    }
+}
+
+/// The positions of `reltuples` and `relacl`.
+const TUPLES: usize = 10;
+const ACL: usize = 30;
+
+/// `pg_init_privs`. Nobody can change the privileges of built-in relations: the first ones are those that they have.
+pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let mut all = vec![];
+    for known in builtin::rows("pg_init_privs") {
+        let mut row = known.clone();
+        if let (Datum::Oid(relation), Datum::Oid(PG_CLASS)) = (&known[0], &known[1]) {
+            let class = rows(cx, *relation)?;
+            let (Some(class), Datum::Int4(0)) = (class.first(), &known[2]) else { continue };
+            row[4] = class[ACL].clone();
+        }
+        all.push(row);
+    }
+    all.extend(cx.all(|object| {
+        let acl = privilege::acl(&cx.names(), Some(&extension_acl(object)?));
+        let class = if matches!(object, Descriptor::View(_)) { PG_CLASS } else { PG_PROC };
+        Some(vec![oid(object.oid()), oid(class), Datum::Int4(0), letter('e'), acl])
+    }));
+    Ok(all)
+}
+
+/// All relations, or the one of that OID.
+pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
+    let names = cx.names();
+    let one = |relation| {
+        let mut row = one(&names, relation)?;
+        row[TUPLES] = Datum::Float4(column_statistics::tuples(cx, relation));
+        Some(row)
+    };
+    if only != Oid::NONE {
+        return Ok(one(only).into_iter().collect());
+    }
+    let builtin = virtual_tables().iter().map(|table| table.oid);
+    let indexes = builtin_indexes().iter().map(|index| index.oid);
+    let mut own: Vec<Oid> = cx.catalog.objects().map(|d| d.oid()).collect();
+    own.sort_unstable();
+    Ok(builtin.chain(indexes).chain(own).filter_map(one).collect())
+}
+
+fn one(names: &Names<'_>, relation: Oid) -> Option<Row> {
+    if let Some(descriptor) = names.catalog.get(relation) {
+        return own(names, descriptor).map(Class::row);
+    }
+    if let Some(table) = virtual_table_by_oid(relation) {
+        return Some(builtin(table, names).row());
+    }
+    builtin_index(relation).map(|index| {
+        let columns = rows_of("pg_index", 0, index.oid);
+        let columns = columns.first().and_then(|row| row.get(2)).cloned();
+        let columns = if let Some(Datum::Int2(n)) = columns { n as usize } else { 0 };
+        let class = Class { method: BTREE, kind: 'i', columns, ..plain(index.oid, index.name, index.schema) };
+        Class { shared: index.shared, ..class }.row()
+    })
+}
+
+/// A relation with nothing but a name.
+fn plain(oid: Oid, name: &str, schema: Oid) -> Class<'_> {
+    Class {
+        oid,
+        name,
+        schema,
+        row_type: Oid::NONE,
+        of_type: Oid::NONE,
+        owner: Oid::BOOTSTRAP_ROLE,
+        method: Oid::NONE,
+        file: Oid::NONE,
+        has_index: false,
+        shared: false,
+        persistence: 'p',
+        kind: 'r',
+        columns: 0,
+        checks: 0,
+        rules: false,
+        triggers: false,
+        populated: true,
+        secured: (false, false),
+        has_partitions: false,
+        bound: None,
+        is_index_part: false,
+        replica_identity: ReplicaIdentity::default(),
+        acl: Datum::Null,
+        options: Datum::Null,
+    }
+}
+
+fn builtin<'a>(table: &'a VirtualTable, names: &Names<'_>) -> Class<'a> {
+    Class {
+        row_type: table.row_type,
+        method: if table.kind == 'r' { HEAP } else { Oid::NONE },
+        has_index: table.has_index,
+        shared: table.shared,
+        kind: table.kind,
+        columns: table.columns.len(),
+        rules: table.kind == 'v',
+        acl: privilege::acl(names, Some(&builtin_acl(table).to_vec())),
+        ..plain(table.oid, table.name, table.schema)
+    }
+}
+
+fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
+    let catalog = names.catalog;
+    Some(match descriptor {
+        Descriptor::Table(t) => Class {
+            row_type: derived::row_type(t.oid),
+            owner: t.owner,
+            method: match t.method() {
+                _ if t.partitioned.is_some() => Oid::NONE,
+                crate::words::TableMethod::Heap => HEAP,
+                // Names in `pg_am` are unique, so tables and indexes share the row.
+                crate::words::TableMethod::Btree => BTREE,
+            },
+            file: file_of(catalog, descriptor),
+            has_index: catalog.indexes_of(t.oid).next().is_some(),
+            persistence: persistence(t),
+            columns: t.columns.len(),
+            checks: t.checks.len(),
+            kind: match (&t.materialized, &t.partitioned) {
+                (Some(_), _) => 'm',
+                (_, Some(_)) => 'p',
+                _ => 'r',
+            },
+            has_partitions: catalog.children(t.oid).next().is_some(),
+            bound: partition::bound_shown(names, t),
+            replica_identity: t.replica_identity,
+            of_type: if t.of_type == Oid::NONE { Oid::NONE } else { derived::row_type(t.of_type) },
+            populated: t.materialized.as_ref().is_none_or(|m| m.populated),
+            rules: t.materialized.is_some(),
+            triggers: has_triggers(catalog, t),
+            secured: (t.row_security.enabled, t.row_security.forced),
+            acl: privilege::acl(names, t.acl.as_ref()),
+            // PostgreSQL has the others in the row of the TOAST table, and refuses a dump that lists them here.
+            options: options(&Vec::from_iter(
+                t.options.iter().filter(|(name, _)| !name.starts_with("toast.")).cloned(),
+            )),
+            ..plain(t.oid, &t.name, t.schema)
+        },
+        Descriptor::Index(i) => Class {
+            persistence: catalog.table(i.table).map_or('p', persistence),
+            owner: catalog.table(i.table).map_or(Oid::BOOTSTRAP_ROLE, |t| t.owner),
+            method: i.method.oid(),
+            options: options(&i.options),
+            file: file_of(catalog, descriptor),
+            has_partitions: catalog.index_parts(i).next().is_some(),
+            is_index_part: i.parent != Oid::NONE,
+            kind: match catalog.table(i.table) {
+                Some(TableDescriptor { partitioned: Some(_), .. }) => 'I',
+                _ => 'i',
+            },
+            columns: i.columns.len() + i.include.len(),
+            ..plain(i.oid, &i.name, i.schema)
+        },
+        Descriptor::Sequence(s) => Class {
+            owner: s.owner,
+            file: file_of(catalog, descriptor),
+            kind: 'S',
+            persistence: match (s.temporary, s.unlogged) {
+                (true, _) => 't',
+                (_, true) => 'u',
+                _ => 'p',
+            },
+            columns: 3,
+            acl: privilege::acl(names, s.acl.as_ref()),
+            ..plain(s.oid, &s.name, s.schema)
+        },
+        Descriptor::Composite(t) => Class {
+            row_type: derived::row_type(t.oid),
+            owner: t.owner,
+            kind: 'c',
+            columns: t.columns.len(),
+            ..plain(t.oid, &t.name, t.schema)
+        },
+        Descriptor::View(v) => Class {
+            persistence: if catalog.is_temporary(v.schema) { 't' } else { 'p' },
+            row_type: derived::row_type(v.oid),
+            owner: v.owner,
+            kind: 'v',
+            columns: v.columns.len(),
+            rules: true,
+            triggers: !v.triggers.is_empty(),
+            options: options(&v.options),
+            acl: privilege::acl(names, v.acl.as_ref()),
+            ..plain(v.oid, &v.name, v.schema)
+        },
+        _ => return None,
+    })
+}
+
+/// `relfilenode`: another one whenever a relation is stored anew; none where nothing is stored.
+pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
+    match relation {
+        Descriptor::Table(table) if table.partitioned.is_none() => table.storage_oid(),
+        Descriptor::Index(index) if catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) => {
+            // One that was built beside writers has an OID for its number.
+            match index.number {
+                number if Oid(number) >= Oid::FIRST_USER => Oid(number),
+                number => derived::member(index.oid, number),
+            }
+        }
+        Descriptor::Sequence(sequence) => sequence.oid,
+        _ => Oid::NONE,
+    }
+}
+
+/// Foreign keys are triggers in PostgreSQL, on both sides; psql shows none where this is false.
+pub(super) fn has_triggers(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
+    !table.triggers.is_empty() || super::key_triggers::has_any(catalog, table)
+}
+
+fn persistence(table: &TableDescriptor) -> char {
+    match table.persistence {
+        Persistence::Permanent => 'p',
+        Persistence::Unlogged => 'u',
+        Persistence::Temporary => 't',
+    }
+}
+
+pub(super) fn options(options: &[(String, String)]) -> Datum {
+    match options {
+        [] => Datum::Null,
+        all => texts(all.iter().map(|(name, value)| format!("{name}={value}"))),
+    }
+}

@@ -1,0 +1,66 @@
+//! What the sessions of a node know of each other. Nothing here runs a statement.
+//!
+//! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
+//! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
+//! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
+//! - `usage`: what they have done, counted.
+//! - `cluster`: the other nodes. `configured`: this one's configuration.
+//! - `backups`: copies elsewhere, and `backup_words` for them in SQL.
+//! - `system`: the settings of ALTER SYSTEM. `secret`: the one of log-ins.
+
+pub mod activity;
+pub mod backup_words;
+pub mod backups;
+mod cluster;
+mod configured;
+pub mod counter;
+mod exports;
+pub mod hub;
+pub mod jobs;
+pub mod notification;
+mod prepared;
+mod secret;
+mod sequence;
+pub mod system;
+pub mod usage;
+mod xids;
+
+pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
+pub use activity::{Peer, Phase};
+pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
+pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
+pub use hub::{SessionHandle, Sessions};
+pub use jobs::Jobs;
+pub use jobs::record::{JobKind, JobRecord, JobState};
+pub use notification::Notification;
+pub use notification::check_notification;
+pub use prepared::{Finisher, PreparedInfo, PreparedTransactions};
+pub use secret::mock_secret;
+pub(crate) use sequence::check_bounds;
+pub use sequence::{SequenceState, Sequences};
+pub use system::SystemSettings;
+pub use usage::{StatementTimes, Usage};
+pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
+
+use crate::catalog::CatalogStore;
+use std::sync::Arc;
+use txn::TxnDb;
+
+/// The part of the node that functions and system views may look at.
+pub struct NodeView {
+    pub db: Arc<TxnDb>,
+    pub xids: Arc<Xids>,
+    pub exported: ExportedSnapshots,
+    pub jobs: Arc<Jobs>,
+    pub usage: Arc<Usage>,
+    pub catalog: Arc<CatalogStore>,
+    pub system: Arc<SystemSettings>,
+    pub cluster: Arc<dyn Cluster>,
+    pub backups: backups::MaybeBackups,
+}
+
+impl std::fmt::Debug for NodeView {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NodeView")
+    }
+}

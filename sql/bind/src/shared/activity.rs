@@ -1,0 +1,124 @@
+//! What a session does now, for `pg_stat_activity`: written by the session, read by all.
+
+use crate::Oid;
+use crate::types::now;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+/// Bytes of a statement's text that others see: PostgreSQL's default of `track_activity_query_size`.
+const MOST_TEXT: usize = 1023;
+
+/// Where a client is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Peer {
+    Tcp(SocketAddr),
+    /// At the Unix socket of its node.
+    Local,
+}
+
+impl Peer {
+    pub fn address(self) -> Option<SocketAddr> {
+        match self {
+            Peer::Tcp(address) => Some(address),
+            Peer::Local => None,
+        }
+    }
+}
+
+impl fmt::Display for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Peer::Tcp(address) => address.fmt(f),
+            Peer::Local => f.write_str("[local]"),
+        }
+    }
+}
+
+/// Times are microseconds since 2000-01-01 UTC.
+#[derive(Clone, Debug, Default)]
+pub struct Activity {
+    /// `Oid::NONE` until the client is known.
+    pub database: Oid,
+    pub database_name: Arc<str>,
+    pub role: Oid,
+    pub role_name: Arc<str>,
+    pub application_name: String,
+    pub client: Option<Peer>,
+    /// Where the client found the server.
+    pub server: Option<SocketAddr>,
+    pub is_encrypted: bool,
+    pub backend_start: i64,
+    pub transaction_start: Option<i64>,
+    pub query_start: Option<i64>,
+    pub state_change: Option<i64>,
+    pub state: State,
+    pub query: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum State {
+    Active,
+    #[default]
+    Idle,
+    InTransaction,
+    InFailedTransaction,
+}
+
+impl State {
+    pub fn name(self) -> &'static str {
+        match self {
+            State::Active => "active",
+            State::Idle => "idle",
+            State::InTransaction => "idle in transaction",
+            State::InFailedTransaction => "idle in transaction (aborted)",
+        }
+    }
+}
+
+impl Activity {
+    pub(super) fn begin(client: Option<Peer>) -> Activity {
+        Activity { client, backend_start: now(), ..Activity::default() }
+    }
+
+    /// A statement begins at `start`.
+    pub fn run(&mut self, text: &str, start: i64, transaction_start: i64) {
+        let mut end = text.len().min(MOST_TEXT);
+        while !text.is_char_boundary(end) {
+            end -= 1;
+        }
+        self.query.clear();
+        self.query.push_str(&text[..end]);
+        self.query_start = Some(start);
+        self.state_change = Some(start);
+        self.transaction_start = Some(transaction_start);
+        self.state = State::Active;
+    }
+
+    /// The session waits for its client.
+    pub fn rest(&mut self, phase: Phase) {
+        self.state = match phase {
+            Phase::Idle | Phase::Implicit => State::Idle,
+            Phase::Block => State::InTransaction,
+            Phase::Failed => State::InFailedTransaction,
+        };
+        if self.state == State::Idle {
+            self.transaction_start = None;
+        }
+        self.state_change = Some(now());
+    }
+}
+
+/// Where a session stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// No transaction.
+    Idle,
+    /// A statement's own transaction, or one over a simple batch or a pipeline up to Sync.
+    Implicit,
+    /// Between BEGIN and COMMIT.
+    Block,
+    /// A block in which a statement failed.
+    Failed,
+}

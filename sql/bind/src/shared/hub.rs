@@ -1,0 +1,505 @@
+//! The sessions of this node: cancelling, terminating and notifying one from another.
+//!
+//! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
+
+use super::activity::{Activity, Peer, State};
+use super::configured::Configured;
+use super::notification::Notification;
+use crate::cancel::{CancelReason, CancelToken};
+use crate::types::now;
+use crate::{Oid, SqlError, SqlState};
+use futures::task::AtomicWaker;
+use parking_lot::{Mutex, RwLock};
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::task::Poll;
+use std::time::Duration;
+use tokio::sync::Notify;
+
+/// Notifications a session may have waiting; PostgreSQL's queue holds 8 GB for all sessions.
+const MAX_PENDING_NOTIFICATIONS: usize = 1 << 20;
+
+/// What others can reach of a session.
+pub struct SessionHandle {
+    pub pid: i32,
+    /// The secret that a CancelRequest has to show.
+    pub secret: [u8; 4],
+    pub cancel: CancelToken,
+    /// Wakes the statement that runs.
+    running: AtomicWaker,
+    /// Wakes the loop that waits for the client, when `push` has been set.
+    idle: AtomicWaker,
+    push: AtomicBool,
+    terminated: AtomicBool,
+    /// It is `transaction_timeout` that has terminated it.
+    timed_out: AtomicBool,
+    has_mail: AtomicBool,
+    /// Changed under the lock of `Sessions::table`.
+    is_listening: AtomicBool,
+    inbox: Mutex<VecDeque<Notification>>,
+    /// What the session does; its own lock, held for a copy at most.
+    pub activity: Mutex<Activity>,
+}
+
+impl SessionHandle {
+    fn new(pid: i32, secret: [u8; 4], client: Option<Peer>) -> SessionHandle {
+        SessionHandle {
+            pid,
+            secret,
+            cancel: CancelToken::default(),
+            running: AtomicWaker::new(),
+            idle: AtomicWaker::new(),
+            push: AtomicBool::new(false),
+            terminated: AtomicBool::new(false),
+            timed_out: AtomicBool::new(false),
+            has_mail: AtomicBool::new(false),
+            is_listening: AtomicBool::new(false),
+            inbox: Mutex::default(),
+            activity: Mutex::new(Activity::begin(client)),
+        }
+    }
+
+    /// The address at which the client reached the server.
+    pub fn set_server(&self, address: Option<SocketAddr>) {
+        self.activity.lock().server = address;
+    }
+
+    /// The connection is by TLS.
+    pub fn set_encrypted(&self) {
+        self.activity.lock().is_encrypted = true;
+    }
+
+    /// The role that logged in.
+    pub fn role(&self) -> crate::Oid {
+        self.activity.lock().role
+    }
+
+    /// Stops the running statement, if there is one.
+    pub fn interrupt(&self, reason: CancelReason) {
+        self.cancel.cancel(reason);
+        self.running.wake();
+    }
+
+    /// Ends the session with 57P01, at once when it is idle or waiting.
+    pub fn terminate(&self) {
+        self.terminated.store(true, Ordering::Release);
+        self.interrupt(CancelReason::Shutdown);
+        self.push();
+    }
+
+    /// As `terminate`, because its transaction has taken too long.
+    pub fn time_out(&self) {
+        self.timed_out.store(true, Ordering::Release);
+        self.terminate();
+    }
+
+    pub fn has_timed_out(&self) -> bool {
+        self.timed_out.load(Ordering::Acquire)
+    }
+
+    /// How long it has been on this node.
+    pub fn age(&self) -> Duration {
+        Duration::from_micros(u64::try_from(now() - self.activity.lock().backend_start).unwrap_or_default())
+    }
+
+    /// The client's end is closed: what runs for it ends, and the session with it.
+    pub fn lose_client(&self) {
+        self.terminated.store(true, Ordering::Release);
+        self.interrupt(CancelReason::ClientGone);
+        self.push();
+    }
+
+    fn push(&self) {
+        self.push.store(true, Ordering::Release);
+        self.idle.wake();
+    }
+
+    /// Whether something was pushed since this was asked last.
+    fn was_pushed(&self) -> bool {
+        self.push.load(Ordering::Acquire) && self.push.swap(false, Ordering::AcqRel)
+    }
+
+    pub fn is_terminated(&self) -> bool {
+        self.terminated.load(Ordering::Acquire)
+    }
+
+    /// Waits until there is something to push: a notification or the end.
+    pub async fn pushed(&self) {
+        std::future::poll_fn(|cx| {
+            self.idle.register(cx.waker());
+            if self.was_pushed() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+
+    /// Whether it listens to any channel.
+    pub fn is_listening(&self) -> bool {
+        self.is_listening.load(Ordering::Acquire)
+    }
+
+    /// Whether notifications wait.
+    pub fn has_mail(&self) -> bool {
+        self.has_mail.load(Ordering::Acquire)
+    }
+
+    pub fn take_notifications(&self) -> VecDeque<Notification> {
+        self.has_mail.store(false, Ordering::Release);
+        std::mem::take(&mut *self.inbox.lock())
+    }
+
+    fn deliver(&self, notification: Notification) {
+        let mut inbox = self.inbox.lock();
+        if inbox.len() < MAX_PENDING_NOTIFICATIONS {
+            inbox.push_back(notification);
+        }
+        self.has_mail.store(true, Ordering::Release);
+        drop(inbox);
+        self.push();
+    }
+
+    /// Runs `future` until it ends or the session is interrupted. Costs one atomic load while the
+    /// future never waits.
+    pub async fn or_interrupt<F: Future>(&self, mut future: Pin<&mut F>) -> Result<F::Output, SqlError> {
+        std::future::poll_fn(|cx| {
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                return Poll::Ready(Ok(output));
+            }
+            self.running.register(cx.waker());
+            match self.cancel.check() {
+                Ok(()) => Poll::Pending,
+                Err(error) => Poll::Ready(Err(error)),
+            }
+        })
+        .await
+    }
+}
+
+impl SessionHandle {
+    /// Runs `future`, which sends to the client, until it ends or the session is terminated (`None`): a client that
+    /// reads nothing must not keep its session.
+    pub async fn or_terminated<F: Future>(&self, mut future: Pin<&mut F>) -> Option<F::Output> {
+        std::future::poll_fn(|cx| {
+            if let Poll::Ready(output) = future.as_mut().poll(cx) {
+                return Poll::Ready(Some(output));
+            }
+            self.running.register(cx.waker());
+            if self.is_terminated() { Poll::Ready(None) } else { Poll::Pending }
+        })
+        .await
+    }
+}
+
+#[derive(Default)]
+struct Table {
+    by_pid: FxHashMap<i32, Arc<SessionHandle>>,
+    /// How many of them have clients.
+    clients: usize,
+    /// How many of those are no superusers.
+    others: usize,
+    /// (database, channel) -> listeners.
+    listeners: FxHashMap<(u32, Arc<str>), Vec<Arc<SessionHandle>>>,
+    closing: bool,
+}
+
+/// How many clients there may be at once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Places {
+    pub all: usize,
+    /// Of them, those that only superusers get.
+    pub reserved: usize,
+}
+
+/// Who wants to enter.
+#[derive(Clone, Copy, Debug)]
+pub struct Client {
+    pub address: Peer,
+    pub rank: Rank,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rank {
+    Superuser,
+    Other,
+}
+
+/// All sessions of a node.
+#[derive(Default)]
+pub struct Sessions {
+    table: RwLock<Table>,
+    next_pid: AtomicI32,
+    places: Places,
+    started: i64,
+    configured: RwLock<(i64, Configured)>,
+    /// Rings when somebody wants the configuration to be read again.
+    reload: Notify,
+}
+
+impl std::fmt::Debug for Sessions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} sessions", self.len())
+    }
+}
+
+/// Why a session may not begin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refused {
+    TooMany,
+    /// There are places, for superusers.
+    Reserved,
+    ShuttingDown,
+}
+
+impl From<Refused> for SqlError {
+    fn from(refused: Refused) -> SqlError {
+        match refused {
+            Refused::TooMany => {
+                SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already")
+            }
+            Refused::Reserved => SqlError::new(
+                SqlState::TOO_MANY_CONNECTIONS,
+                "remaining connection slots are reserved for non-replication superuser connections",
+            ),
+            Refused::ShuttingDown => {
+                SqlError::new(SqlState::CANNOT_CONNECT_NOW, "the database system is shutting down")
+            }
+        }
+    }
+}
+
+impl Sessions {
+    pub fn new(places: Places, configured: Configured) -> Arc<Sessions> {
+        Arc::new(Sessions {
+            next_pid: AtomicI32::new(1000),
+            places,
+            started: now(),
+            configured: RwLock::new((now(), configured)),
+            ..Sessions::default()
+        })
+    }
+
+    /// Enters a new session; the guard takes it out again. The server's own sessions have no client, and do not count.
+    pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Refused> {
+        let mut table = self.table.write();
+        let pid = loop {
+            let pid = self.next_pid.fetch_add(1, Ordering::Relaxed) & i32::MAX;
+            if pid != 0 && !table.by_pid.contains_key(&pid) {
+                break pid;
+            }
+        };
+        let taken = table.clients;
+        self.admit(&mut table, client, taken, pid, rand::random())
+    }
+
+    /// Enters a session that comes from elsewhere; 55006 while its process id is in use.
+    pub fn enter_again(
+        self: &Arc<Sessions>,
+        client: Client,
+        pid: i32,
+        secret: [u8; 4],
+    ) -> Result<SessionEntry, SqlError> {
+        let mut table = self.table.write();
+        if table.by_pid.contains_key(&pid) {
+            return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("process ID {pid} is in use")));
+        }
+        // It had a place, whatever the order in which sessions come back. The reserved ones stay the superusers'.
+        let taken = table.others;
+        Ok(self.admit(&mut table, Some(client), taken, pid, secret)?)
+    }
+
+    /// `taken`: the places that count against those that are not reserved.
+    fn admit(
+        self: &Arc<Sessions>,
+        table: &mut Table,
+        client: Option<Client>,
+        taken: usize,
+        pid: i32,
+        secret: [u8; 4],
+    ) -> Result<SessionEntry, Refused> {
+        if table.closing {
+            return Err(Refused::ShuttingDown);
+        }
+        if let Some(client) = client {
+            if table.clients >= self.places.all {
+                return Err(Refused::TooMany);
+            }
+            if client.rank == Rank::Other && taken + self.places.reserved >= self.places.all {
+                return Err(Refused::Reserved);
+            }
+            table.clients += 1;
+            table.others += usize::from(client.rank == Rank::Other);
+        }
+        let handle = Arc::new(SessionHandle::new(pid, secret, client.map(|client| client.address)));
+        table.by_pid.insert(pid, handle.clone());
+        Ok(SessionEntry { sessions: self.clone(), handle, rank: client.map(|client| client.rank) })
+    }
+
+    /// New sessions count their process ids from here: away from those of sessions that may still come from elsewhere.
+    pub fn begin_pids_at(&self, first: i32) {
+        self.next_pid.store(first, Ordering::Relaxed);
+    }
+
+    /// What new sessions show of the node's configuration.
+    pub fn configured(&self) -> Configured {
+        self.configured.read().1.clone()
+    }
+
+    /// The configuration has been read again.
+    pub fn configure(&self, configured: Configured) {
+        *self.configured.write() = (now(), configured);
+    }
+
+    /// When the configuration was read last, microseconds since 2000-01-01 UTC.
+    pub fn configured_at(&self) -> i64 {
+        self.configured.read().0
+    }
+
+    /// Asks the server to read its configuration again.
+    pub fn ask_reload(&self) {
+        self.reload.notify_one();
+    }
+
+    /// Waits until somebody has asked for that.
+    pub async fn reload_asked(&self) {
+        self.reload.notified().await;
+    }
+
+    /// When the node began to take sessions, microseconds since 2000-01-01 UTC.
+    pub fn started(&self) -> i64 {
+        self.started
+    }
+
+    pub fn len(&self) -> usize {
+        self.table.read().by_pid.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub fn find(&self, pid: i32) -> Option<Arc<SessionHandle>> {
+        self.table.read().by_pid.get(&pid).cloned()
+    }
+
+    /// What every session does now.
+    pub fn activity(&self) -> Vec<(i32, Activity)> {
+        let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
+        all.iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
+    }
+
+    /// 53300 when a role has as many sessions as it may.
+    pub fn check_limit(&self, role: crate::Oid, name: &str, limit: Option<usize>) -> Result<(), SqlError> {
+        let Some(limit) = limit else { return Ok(()) };
+        if self.activity().iter().filter(|(_, a)| a.role == role).count() < limit {
+            return Ok(());
+        }
+        let message = format!("too many connections for role \"{name}\"");
+        Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message))
+    }
+
+    /// How many other sessions are in a database. The server's own count while they work.
+    pub fn others_in(&self, database: Oid, this: &SessionHandle) -> usize {
+        let is_there = |a: &Activity| a.client.is_some() || a.state != State::Idle;
+        let others = self.activity().into_iter().filter(|(pid, a)| *pid != this.pid && is_there(a));
+        others.filter(|(_, a)| a.database == database).count()
+    }
+
+    /// A CancelRequest: nothing happens unless the secret fits.
+    pub fn cancel(&self, pid: i32, secret: &[u8]) {
+        if let Some(handle) = self.find(pid)
+            && handle.secret == secret
+        {
+            handle.interrupt(CancelReason::UserRequest);
+        }
+    }
+
+    /// Refuses new sessions from now on.
+    pub fn close(&self) {
+        self.table.write().closing = true;
+    }
+
+    /// Makes the sessions that wait for their clients look around.
+    pub fn wake_all(&self) {
+        self.table.read().by_pid.values().for_each(|handle| handle.push());
+    }
+
+    /// How many sessions have clients.
+    pub fn clients(&self) -> usize {
+        self.table.read().clients
+    }
+
+    pub fn terminate_all(&self) {
+        let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
+        all.iter().for_each(|handle| handle.terminate());
+    }
+
+    /// Delivers a committed NOTIFY.
+    pub fn notify(&self, database: u32, notification: &Notification) {
+        let key = (database, notification.channel.clone());
+        let listeners = self.table.read().listeners.get(&key).cloned().unwrap_or_default();
+        listeners.iter().for_each(|handle| handle.deliver(notification.clone()));
+    }
+
+    pub fn listen(&self, database: u32, channel: &Arc<str>, handle: &Arc<SessionHandle>) {
+        let mut table = self.table.write();
+        // Its commit may have ended after the session.
+        if !table.by_pid.get(&handle.pid).is_some_and(|there| Arc::ptr_eq(there, handle)) {
+            return;
+        }
+        let listeners = table.listeners.entry((database, channel.clone())).or_default();
+        if !listeners.iter().any(|other| Arc::ptr_eq(other, handle)) {
+            listeners.push(handle.clone());
+        }
+        handle.is_listening.store(true, Ordering::Release);
+    }
+
+    /// The channels that a session listens to.
+    pub fn channels(&self, pid: i32) -> Vec<Arc<str>> {
+        let table = self.table.read();
+        let own = table.listeners.iter().filter(|(_, all)| all.iter().any(|handle| handle.pid == pid));
+        let mut channels: Vec<Arc<str>> = own.map(|((_, channel), _)| channel.clone()).collect();
+        channels.sort_unstable();
+        channels
+    }
+
+    /// Stops listening to one channel, or to all.
+    pub fn unlisten(&self, channel: Option<&str>, handle: &Arc<SessionHandle>) {
+        let mut table = self.table.write();
+        table.listeners.retain(|(_, name), listeners| {
+            if channel.is_none_or(|channel| channel == &**name) {
+                listeners.retain(|other| !Arc::ptr_eq(other, handle));
+            }
+            !listeners.is_empty()
+        });
+        let goes_on =
+            channel.is_some() && table.listeners.values().flatten().any(|other| Arc::ptr_eq(other, handle));
+        handle.is_listening.store(goes_on, Ordering::Release);
+    }
+}
+
+/// A session's place in the list, until dropped.
+pub struct SessionEntry {
+    pub sessions: Arc<Sessions>,
+    pub handle: Arc<SessionHandle>,
+    /// Of its client, if it has one.
+    rank: Option<Rank>,
+}
+
+impl SessionEntry {
+    pub fn has_client(&self) -> bool {
+        self.rank.is_some()
+    }
+}
+
+impl Drop for SessionEntry {
+    fn drop(&mut self) {
+        self.sessions.unlisten(None, &self.handle);
+        let mut table = self.sessions.table.write();
+        table.by_pid.remove(&self.handle.pid);
+        table.clients -= usize::from(self.rank.is_some());
+        table.others -= usize::from(self.rank == Some(Rank::Other));
+    }
+}

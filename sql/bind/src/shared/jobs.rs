@@ -1,0 +1,224 @@
+//! The jobs of a node, how far they are and what they are told. The module `jobs` does their work.
+
+pub(super) mod record;
+
+use crate::{Oid, Result};
+use parking_lot::Mutex;
+use record::{JobKind, JobRecord, JobState};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, watch};
+use txn::{Holders, TxnDb};
+
+/// What a job is to do next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    GoOn,
+    Pause,
+    Cancel,
+    /// The node stops: the job goes on when it starts again.
+    Stop,
+}
+
+/// Where a job is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Phase {
+    #[default]
+    Beginning,
+    AwaitingWriters,
+    Filling,
+}
+
+impl Phase {
+    /// As PostgreSQL's progress view calls it.
+    pub fn name(self, of: JobKind) -> &'static str {
+        match (self, of) {
+            (Phase::Beginning, _) => "initializing",
+            (Phase::AwaitingWriters, _) => "waiting for writers before build",
+            (Phase::Filling, JobKind::Index) => "building index: scanning table",
+            (Phase::Filling, JobKind::Successor) => "rewriting table",
+        }
+    }
+}
+
+/// How far a job is, beside what its row says.
+#[derive(Clone, Debug, Default)]
+pub struct Progress {
+    pub phase: Phase,
+    /// The session that waits for the job.
+    pub session: Option<i32>,
+    pub holders: Holders,
+    /// About how many rows there are.
+    pub rows: u64,
+}
+
+/// A job of this node.
+pub struct Job {
+    pub record: Mutex<JobRecord>,
+    pub progress: Mutex<Progress>,
+    pub order: watch::Sender<Order>,
+    pub is_driven: AtomicBool,
+    /// The writers of the beginning have ended: all others know the index.
+    pub is_kept: AtomicBool,
+}
+
+impl Job {
+    fn new(record: JobRecord) -> Arc<Job> {
+        let order = if record.state == JobState::Running { Order::GoOn } else { Order::Pause };
+        Arc::new(Job {
+            record: Mutex::new(record),
+            progress: Mutex::default(),
+            order: watch::Sender::new(order),
+            is_driven: AtomicBool::new(false),
+            is_kept: AtomicBool::new(false),
+        })
+    }
+
+    pub fn record(&self) -> JobRecord {
+        self.record.lock().clone()
+    }
+
+    pub fn progress(&self) -> Progress {
+        self.progress.lock().clone()
+    }
+
+    pub fn order(&self) -> Order {
+        *self.order.borrow()
+    }
+
+    /// Whether somebody has to drive it: it has work to do, or is to be removed.
+    pub fn wants_driver(&self) -> bool {
+        let has_failed = matches!(self.record.lock().state, JobState::Failed(_));
+        match self.order() {
+            Order::GoOn => !has_failed,
+            Order::Cancel => true,
+            Order::Pause | Order::Stop => false,
+        }
+    }
+
+    /// It stays as its report says, without a driver.
+    pub fn fail(&self, report: JobRecord) {
+        *self.record.lock() = report;
+        self.order.send_if_modified(|order| {
+            let goes_on = *order == Order::GoOn;
+            *order = if goes_on { Order::Pause } else { *order };
+            goes_on
+        });
+    }
+}
+
+/// The jobs of a node.
+#[derive(Default)]
+pub struct Jobs {
+    all: Mutex<BTreeMap<Oid, Arc<Job>>>,
+    /// Rings when a job may need a driver.
+    pub bell: Notify,
+    pub is_closing: AtomicBool,
+    /// Shared by those who drive; whoever has it alone knows that nobody does.
+    driving: Arc<RwLock<()>>,
+}
+
+/// Who drives a job; when it is dropped before the end, somebody else goes on.
+pub struct Driver {
+    jobs: Arc<Jobs>,
+    job: Arc<Job>,
+    _driving: OwnedRwLockReadGuard<()>,
+}
+
+impl Driver {
+    pub fn job(&self) -> &Arc<Job> {
+        &self.job
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.job.progress.lock().session = None;
+        self.job.is_driven.store(false, Ordering::Release);
+        self.jobs.bell.notify_one();
+    }
+}
+
+impl Jobs {
+    /// Brings back the jobs that the node had when it stopped; `start` lets them go on.
+    pub async fn load(db: &Arc<TxnDb>) -> Result<Jobs> {
+        let jobs = Jobs::default();
+        for record in record::all(&db.view(db.snapshot_ts())).await? {
+            jobs.all.lock().insert(record.id, Job::new(record));
+        }
+        Ok(jobs)
+    }
+
+    /// All jobs, by id.
+    pub fn list(&self) -> Vec<Arc<Job>> {
+        self.all.lock().values().cloned().collect()
+    }
+
+    /// Takes up a job whose row has been committed, for the session that waits for it. `None`: the node stops, and
+    /// the job goes on when it starts again.
+    pub fn begin(self: &Arc<Jobs>, record: JobRecord, session: i32) -> Option<Driver> {
+        let (id, job) = (record.id, Job::new(record));
+        // Driven before others can see it.
+        let driver = self.drive(&job, Some(session))?;
+        self.all.lock().insert(id, job);
+        Some(driver)
+    }
+
+    pub fn remove(&self, job: &Job) {
+        self.all.lock().remove(&job.record().id);
+    }
+
+    /// Drives a job; `None`: somebody does, or the node stops.
+    pub fn drive(self: &Arc<Jobs>, job: &Arc<Job>, session: Option<i32>) -> Option<Driver> {
+        let driving = self.driving.clone().try_read_owned().ok()?;
+        if self.is_closing.load(Ordering::Acquire) || job.is_driven.swap(true, Ordering::AcqRel) {
+            return None;
+        }
+        job.progress.lock().session = session;
+        Some(Driver { jobs: self.clone(), job: job.clone(), _driving: driving })
+    }
+
+    /// The job stops after its next block and keeps what is done; `false`: there is no such job to pause.
+    pub fn pause(&self, id: Oid) -> bool {
+        self.tell(id, Order::Pause, |order| order == Order::GoOn)
+    }
+
+    /// A paused job goes on.
+    pub fn resume(&self, id: Oid) -> bool {
+        let has_failed = |job: &Arc<Job>| matches!(job.record.lock().state, JobState::Failed(_));
+        let can_go_on = self.all.lock().get(&id).is_some_and(|job| !has_failed(job));
+        can_go_on && self.tell(id, Order::GoOn, |order| order == Order::Pause)
+    }
+
+    /// The job ends and its index goes; of a failed job nothing but the report is left to go.
+    pub fn cancel(&self, id: Oid) -> bool {
+        self.tell(id, Order::Cancel, |order| matches!(order, Order::GoOn | Order::Pause))
+    }
+
+    fn tell(&self, id: Oid, order: Order, when: impl Fn(Order) -> bool) -> bool {
+        let Some(job) = self.all.lock().get(&id).cloned() else { return false };
+        let told = job.order.send_if_modified(|now| {
+            let takes = when(*now);
+            *now = if takes { order } else { *now };
+            takes
+        });
+        self.bell.notify_one();
+        told
+    }
+
+    /// Ends the work of all jobs; they go on when the node starts again.
+    pub fn close(&self) {
+        self.is_closing.store(true, Ordering::Release);
+        for job in self.list() {
+            job.order.send_replace(Order::Stop);
+        }
+        self.bell.notify_one();
+    }
+
+    /// Waits until nobody drives a job any more.
+    pub async fn stopped(&self) {
+        self.close();
+        drop(self.driving.write().await);
+    }
+}

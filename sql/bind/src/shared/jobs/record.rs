@@ -1,0 +1,78 @@
+//! What is kept of a job: a row of its own, which changes with every block of work.
+//!
+//! Value: format byte 1, then JSON of `JobRecord`. Fields are only added, with a default.
+
+use crate::catalog::store::{job_key, jobs_span};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use serde::{Deserialize, Serialize};
+use storage::engine::Direction;
+use txn::{KvBlock, ReadView, Transaction};
+
+const FORMAT: u8 = 1;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct JobRecord {
+    /// That of the index which the job builds, or of the successor which it fills.
+    pub id: Oid,
+    #[serde(default)]
+    pub kind: JobKind,
+    pub database: Oid,
+    pub table: Oid,
+    /// Who began it.
+    pub owner: Oid,
+    /// The index whose place the new one takes at the end; `Oid::NONE`: it is an index of its own.
+    #[serde(default)]
+    pub replaces: Oid,
+    /// The first words of its statement.
+    pub command: String,
+    pub state: JobState,
+    /// Microseconds since 2000-01-01 UTC.
+    pub began: i64,
+    /// Rows that are done.
+    pub rows: u64,
+    /// The columns' part of the last row key that is done; empty: none is.
+    pub done: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JobKind {
+    #[default]
+    Index,
+    /// The rows of a table as an ALTER TABLE wants them, and all its indexes.
+    Successor,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JobState {
+    #[default]
+    Running,
+    Paused,
+    /// It ended with this error and nobody was there to hear it.
+    Failed(String),
+}
+
+impl JobRecord {
+    /// Buffers the row.
+    pub fn put(&self, txn: &mut Transaction) -> Result<()> {
+        let mut value = vec![FORMAT];
+        serde_json::to_writer(&mut value, self).map_err(|e| SqlError::internal(format!("job: {e}")))?;
+        txn.put(job_key(self.id), value.into());
+        Ok(())
+    }
+}
+
+/// The jobs that `view` shows.
+pub(super) async fn all(view: &ReadView) -> Result<Vec<JobRecord>> {
+    let damaged = |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("job row: {what}"));
+    let mut scan = view.scan(jobs_span(), Direction::Forward);
+    let (mut block, mut found) = (KvBlock::default(), vec![]);
+    while scan.next_block(256, 1 << 20, &mut block).await.map_err(txn_error)? {
+        for (_, value) in block.iter() {
+            found.push(match value.split_first() {
+                Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))?,
+                _ => return Err(damaged("unknown format".into())),
+            });
+        }
+    }
+    Ok(found)
+}

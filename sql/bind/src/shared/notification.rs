@@ -1,0 +1,36 @@
+//! What NOTIFY sends.
+
+use crate::{Result, SqlError, SqlState};
+use std::sync::Arc;
+
+/// The longest channel name and payload of NOTIFY, as PostgreSQL has them.
+const MAX_CHANNEL: usize = 63;
+
+const MAX_PAYLOAD: usize = 7999;
+
+/// What NOTIFY and `pg_notify` refuse.
+pub fn check_notification(channel: &str, payload: &str) -> Result<()> {
+    check_channel(channel)?;
+    if payload.len() > MAX_PAYLOAD {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "payload string too long"));
+    }
+    Ok(())
+}
+
+pub fn check_channel(channel: &str) -> Result<()> {
+    if channel.is_empty() {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "channel name cannot be empty"));
+    }
+    if channel.len() > MAX_CHANNEL {
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "channel name too long"));
+    }
+    Ok(())
+}
+
+/// One NOTIFY on its way to a listener.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notification {
+    pub pid: i32,
+    pub channel: Arc<str>,
+    pub payload: Arc<str>,
+}

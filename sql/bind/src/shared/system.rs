@@ -1,0 +1,140 @@
+//! The settings that ALTER SYSTEM has stored, and the defaults that clients' sessions follow.
+//!
+//! They are one row (`catalog::store::system_key`): a JSON object of lower-case names and values as they were written. The row is
+//! read when a lease begins, and in force from then or from the next `reload` on.
+
+use crate::catalog::store::system_key;
+use crate::catalog::{Requirements, SYSTEM_SETTINGS};
+use crate::settings::{Defaults, Named};
+use crate::{Result, SqlError, SqlState, txn_error};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use txn::{LockMode, ToTheEnd, TxnDb, TxnOptions, WaitPolicy};
+
+const ROW: &str = "settings";
+/// Bytes of the row. Every session that moves to another leader takes that much along.
+const MOST_BYTES: usize = 32 << 10;
+
+/// What ALTER SYSTEM does; names are in lower case.
+pub enum Alteration {
+    Set { name: String, value: String },
+    Reset(String),
+    ResetAll,
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct SystemSettings {
+    state: Mutex<State>,
+    /// Counts the changes of `State::defaults`.
+    version: AtomicU64,
+    /// Held from reading `State::stored` over the commit to replacing it.
+    writing: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    stored: BTreeMap<String, String>,
+    /// What was stored at the last reload.
+    reloaded: Named,
+    /// Of `--set`.
+    options: Named,
+    defaults: Arc<Defaults>,
+}
+
+impl SystemSettings {
+    pub async fn load(db: &Arc<TxnDb>) -> Result<SystemSettings> {
+        let row = db.view(db.snapshot_ts()).get(&system_key(ROW)).await.map_err(txn_error)?;
+        let stored = row.map_or(Ok(BTreeMap::new()), |row| serde_json::from_slice(&row)).unwrap_or_else(|error| {
+            tracing::error!(%error, "the settings of ALTER SYSTEM cannot be read: the next ALTER SYSTEM replaces them");
+            BTreeMap::new()
+        });
+        let settings = SystemSettings::default();
+        settings.state.lock().stored = stored;
+        settings.reload();
+        Ok(settings)
+    }
+
+    /// Puts what is stored in force.
+    pub fn reload(&self) {
+        let mut state = self.state.lock();
+        state.reloaded = state.stored.clone().into_iter().collect();
+        for (name, value) in &state.reloaded {
+            if let Err(error) = Defaults::check(name, value) {
+                tracing::warn!(setting = name, %error, "a stored setting is not used: ALTER SYSTEM RESET removes it");
+            }
+        }
+        self.publish(&mut state);
+    }
+
+    /// The values of `--set`, which stored ones override.
+    pub fn set_options(&self, options: &[(String, String)]) {
+        let mut state = self.state.lock();
+        state.options = options.to_vec();
+        self.publish(&mut state);
+    }
+
+    fn publish(&self, state: &mut State) {
+        state.defaults = Arc::new(Defaults::of(&state.options, &state.reloaded));
+        self.version.fetch_add(1, Ordering::Release);
+    }
+
+    pub fn version(&self) -> u64 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    /// With their version.
+    pub fn defaults(&self) -> (u64, Arc<Defaults>) {
+        let state = self.state.lock();
+        (self.version(), state.defaults.clone())
+    }
+
+    /// Whether in force or not.
+    pub fn stored(&self) -> BTreeMap<String, String> {
+        self.state.lock().stored.clone()
+    }
+
+    /// In a transaction of its own.
+    pub fn alter(
+        self: &Arc<Self>,
+        db: Arc<TxnDb>,
+        requirements: Arc<dyn Requirements>,
+        alteration: Alteration,
+    ) -> ToTheEnd<Result<()>> {
+        let settings = self.clone();
+        ToTheEnd::new(async move {
+            let _alone = settings.writing.lock().await;
+            let mut stored = settings.stored();
+            match alteration {
+                Alteration::Set { name, value } => drop(stored.insert(name, value)),
+                Alteration::Reset(name) => drop(stored.remove(&name)),
+                Alteration::ResetAll => stored.clear(),
+            }
+            let row = encode(&stored)?;
+            if !stored.is_empty() {
+                requirements.require(&SYSTEM_SETTINGS)?;
+            }
+            let mut txn = db.begin(TxnOptions::default());
+            txn.start_statement();
+            let key = system_key(ROW);
+            txn.lock_row(&key, LockMode::Update, WaitPolicy::Wait { timeout: None })
+                .await
+                .map_err(txn_error)?;
+            txn.put(key, row.into());
+            txn.commit().await.map_err(txn_error)?;
+            settings.state.lock().stored = stored;
+            Ok(())
+        })
+    }
+}
+
+fn encode(stored: &BTreeMap<String, String>) -> Result<Vec<u8>> {
+    let row = serde_json::to_vec(stored).map_err(|error| SqlError::internal(error.to_string()))?;
+    if row.len() > MOST_BYTES {
+        let message = format!("the settings of ALTER SYSTEM would take more than {MOST_BYTES} bytes");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    Ok(row)
+}

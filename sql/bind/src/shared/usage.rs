@@ -1,0 +1,47 @@
+//! What sessions have done since the node began to lead, for the `pg_stat_…` views and the metrics. All of it is in memory.
+//!
+//! - `statements`: calls and times by statement. `latencies`: the times of all of them, in buckets.
+//! - `database`: transactions and sessions; `relation`: rows read and changed.
+//! - `striped`: why counting takes no lock. Who counts finds his counters once, under a lock, and keeps them.
+
+mod database;
+mod latencies;
+mod relation;
+mod statements;
+mod striped;
+
+pub use database::{DatabaseCount, DatabaseUsage};
+pub use latencies::StatementTimes;
+pub use relation::{RelationCount, RelationKind, RelationUsage};
+pub(crate) use statements::{StatementKey, Times};
+pub use statements::{StatementUsage, Statements};
+
+use crate::Oid;
+use crate::catalog::CatalogStore;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+/// See the module. One per node.
+#[derive(Default)]
+pub struct Usage {
+    pub latencies: StatementTimes,
+    pub statements: Statements,
+    databases: Mutex<FxHashMap<Oid, Arc<DatabaseUsage>>>,
+}
+
+impl Usage {
+    /// The counters of a database. Those of dropped ones go when a new one comes.
+    pub fn database(&self, database: Oid, catalog: &CatalogStore) -> Arc<DatabaseUsage> {
+        let mut databases = self.databases.lock();
+        if !databases.contains_key(&database) {
+            databases.retain(|known, _| catalog.snapshot(*known).is_some());
+        }
+        databases.entry(database).or_default().clone()
+    }
+}
+
+/// Microseconds between two readings of the clock, which may have been set back.
+pub fn micros_between(start: i64, end: i64) -> u64 {
+    u64::try_from(end - start).unwrap_or(0)
+}

@@ -1,0 +1,120 @@
+//! The counters of one database, and those of its relations.
+
+use super::relation::{RelationCount, RelationKind, RelationUsage};
+use super::striped::Sums;
+use crate::Oid;
+use crate::types::now;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+/// Relations below which nobody looks for dropped ones.
+const FEW_RELATIONS: usize = 256;
+
+#[derive(Clone, Copy, Debug)]
+pub enum DatabaseCount {
+    Commits,
+    Rollbacks,
+    Deadlocks,
+    Sessions,
+    /// Of the sessions that have ended.
+    SessionMicros,
+    ActiveMicros,
+}
+
+#[derive(Default)]
+pub struct DatabaseUsage {
+    sums: Sums<6>,
+    relations: Mutex<Relations>,
+    reset_at: Mutex<Option<i64>>,
+}
+
+#[derive(Default)]
+struct Relations {
+    by_oid: FxHashMap<Oid, Arc<RelationUsage>>,
+    /// How many were left when the dropped ones went last.
+    swept: usize,
+    /// What relations had counted when they were dropped, or reset alone.
+    former: RowTotals,
+}
+
+/// The rows of all relations.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RowTotals {
+    pub read: u64,
+    pub(crate) read_by_index: u64,
+    pub(crate) inserted: u64,
+    pub updated: u64,
+    pub(crate) deleted: u64,
+}
+
+impl RowTotals {
+    fn add(&mut self, relation: &RelationUsage) {
+        let read = relation.get(RelationCount::RowsRead);
+        self.read += read;
+        self.read_by_index += if relation.kind == RelationKind::Index { read } else { 0 };
+        self.inserted += relation.get(RelationCount::Inserted);
+        self.updated += relation.get(RelationCount::Updated);
+        self.deleted += relation.get(RelationCount::Deleted);
+    }
+}
+
+impl DatabaseUsage {
+    pub fn add(&self, count: DatabaseCount, amount: u64) {
+        self.sums.add(count as usize, amount);
+    }
+
+    pub fn get(&self, count: DatabaseCount) -> u64 {
+        self.sums.sum(count as usize)
+    }
+
+    /// The counters of a relation. Whenever their number has doubled, those go that neither exist nor are in use.
+    pub fn relation(
+        &self,
+        relation: Oid,
+        kind: RelationKind,
+        exists: impl Fn(Oid) -> bool,
+    ) -> Arc<RelationUsage> {
+        let mut relations = self.relations.lock();
+        let Relations { by_oid, swept, former } = &mut *relations;
+        if by_oid.len() >= FEW_RELATIONS.max(*swept * 2) {
+            let dropped = by_oid.extract_if(|oid, usage| Arc::strong_count(usage) == 1 && !exists(*oid));
+            dropped.for_each(|(_, usage)| former.add(&usage));
+            *swept = by_oid.len();
+        }
+        by_oid.entry(relation).or_insert_with(|| Arc::new(RelationUsage::new(kind))).clone()
+    }
+
+    /// The counters of a relation, if anything has asked for them.
+    pub fn counted(&self, relation: Oid) -> Option<Arc<RelationUsage>> {
+        self.relations.lock().by_oid.get(&relation).cloned()
+    }
+
+    pub fn rows(&self) -> RowTotals {
+        let relations = self.relations.lock();
+        let mut totals = relations.former;
+        relations.by_oid.values().for_each(|relation| totals.add(relation));
+        totals
+    }
+
+    /// Microseconds since 2000-01-01 UTC.
+    pub fn reset_at(&self) -> Option<i64> {
+        *self.reset_at.lock()
+    }
+
+    pub fn reset(&self) {
+        self.sums.clear_all();
+        let mut relations = self.relations.lock();
+        relations.by_oid.values().for_each(|relation| relation.reset());
+        relations.former = RowTotals::default();
+        *self.reset_at.lock() = Some(now());
+    }
+
+    /// The totals of the database stay.
+    pub(crate) fn reset_relation(&self, relation: &RelationUsage) {
+        let mut relations = self.relations.lock();
+        relations.former.add(relation);
+        relation.reset();
+        *self.reset_at.lock() = Some(now());
+    }
+}

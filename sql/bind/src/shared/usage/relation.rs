@@ -1,0 +1,137 @@
+//! The counters of one table or index.
+
+use super::striped::Sums;
+use crate::types::now;
+use parking_lot::Mutex;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelationKind {
+    Table,
+    Index,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum RelationCount {
+    /// Of a table: the reads of all of it. Of an index: the searches.
+    Scans,
+    RowsRead,
+    /// These three count also what was rolled back.
+    Inserted,
+    Updated,
+    Deleted,
+    /// Rows that commits have added since `Upkeep::rows` was true, less those that they took away.
+    Growth,
+    ModifiedSinceAnalyze,
+    InsertedSinceVacuum,
+}
+
+pub struct RelationUsage {
+    pub(super) kind: RelationKind,
+    sums: Sums<8>,
+    upkeep: Mutex<Upkeep>,
+}
+
+/// What changes seldom. Times are microseconds since 2000-01-01 UTC.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Upkeep {
+    /// `None`: what the stored statistics say.
+    rows: Option<i64>,
+    /// How often the counts of changes have begun anew.
+    restarts: u64,
+    pub analyzed: Option<i64>,
+    pub(crate) analyzes: u64,
+    pub(crate) auto_analyzed: Option<i64>,
+    pub(crate) auto_analyzes: u64,
+    pub vacuumed: Option<i64>,
+    pub(crate) vacuums: u64,
+}
+
+/// The counts of changes at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct Mark {
+    restarts: u64,
+    growth: u64,
+    modified: u64,
+}
+
+impl RelationUsage {
+    pub(super) fn new(kind: RelationKind) -> RelationUsage {
+        RelationUsage { kind, sums: Sums::default(), upkeep: Mutex::default() }
+    }
+
+    pub fn add(&self, count: RelationCount, amount: u64) {
+        self.sums.add(count as usize, amount);
+    }
+
+    pub fn get(&self, count: RelationCount) -> u64 {
+        self.sums.sum(count as usize)
+    }
+
+    pub(crate) fn upkeep(&self) -> Upkeep {
+        *self.upkeep.lock()
+    }
+
+    /// An estimate of the rows. `stored`: what ANALYZE found before the node began to count.
+    pub fn live_rows(&self, stored: i64) -> i64 {
+        let growth = self.get(RelationCount::Growth).cast_signed();
+        self.upkeep().rows.unwrap_or(stored).saturating_add(growth).max(0)
+    }
+
+    fn has_rows(&self, rows: i64) {
+        let mut upkeep = self.upkeep.lock();
+        upkeep.rows = Some(rows);
+        upkeep.restarts += 1;
+        self.sums.clear(RelationCount::Growth as usize);
+    }
+
+    pub fn truncated(&self) {
+        self.has_rows(0);
+        self.sums.clear(RelationCount::InsertedSinceVacuum as usize);
+    }
+
+    pub fn analyzed(&self, rows: i64) {
+        self.has_rows(rows);
+        let mut upkeep = self.upkeep.lock();
+        self.sums.clear(RelationCount::ModifiedSinceAnalyze as usize);
+        upkeep.restarts += 1;
+        upkeep.analyzed = Some(now());
+        upkeep.analyzes += 1;
+    }
+
+    pub fn mark(&self) -> Mark {
+        let upkeep = self.upkeep.lock();
+        let (growth, modified) =
+            (self.get(RelationCount::Growth), self.get(RelationCount::ModifiedSinceAnalyze));
+        Mark { restarts: upkeep.restarts, growth, modified }
+    }
+
+    /// The table had so many rows at the mark. What has changed since is still to be analyzed.
+    pub fn analyzed_automatically(&self, rows: i64, at: Mark) {
+        let mut upkeep = self.upkeep.lock();
+        if upkeep.restarts == at.restarts {
+            upkeep.rows = Some(rows - at.growth.cast_signed());
+            self.add(RelationCount::ModifiedSinceAnalyze, at.modified.wrapping_neg());
+        }
+        upkeep.auto_analyzed = Some(now());
+        upkeep.auto_analyzes += 1;
+    }
+
+    pub fn vacuumed(&self) {
+        self.sums.clear(RelationCount::InsertedSinceVacuum as usize);
+        let mut upkeep = self.upkeep.lock();
+        upkeep.vacuumed = Some(now());
+        upkeep.vacuums += 1;
+    }
+
+    pub(super) fn reset(&self) {
+        let mut upkeep = self.upkeep.lock();
+        self.sums.clear_all();
+        *upkeep = Upkeep { rows: Some(0), restarts: upkeep.restarts + 1, ..Upkeep::default() };
+    }
+}
+
+impl std::fmt::Debug for RelationUsage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RelationUsage")
+    }
+}

@@ -1,0 +1,211 @@
+//! Calls and times by statement: the contents of `pg_stat_statements`.
+
+use super::striped::Striped;
+use crate::Oid;
+use crate::types::now;
+use parking_lot::{Mutex, RwLock};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+/// When there is no room, one in so many statements goes.
+const EVICTED_ONE_IN: usize = 20;
+/// What is left of earlier calls' weight at each eviction, so that statements that are no longer used go in the end.
+const DECAY: f64 = 0.99;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct StatementKey {
+    pub role: Oid,
+    pub database: Oid,
+    pub id: i64,
+    /// A client sent it; otherwise it stands in a function.
+    pub(crate) is_top_level: bool,
+}
+
+pub struct StatementUsage {
+    pub key: StatementKey,
+    pub text: String,
+    /// An outline of the plan that was made last.
+    pub plan: Mutex<Option<String>>,
+    /// It was evicted or reset: who has kept it has to ask for it again.
+    is_gone: AtomicBool,
+    planning: Timing,
+    /// With the rows.
+    running: Striped<(Timing, AtomicU64)>,
+}
+
+/// Durations in microseconds.
+#[derive(Default)]
+struct Timing {
+    count: AtomicU64,
+    total: AtomicU64,
+    /// The bits of an `f64`: the square of two hours does not fit an integer.
+    squares: AtomicU64,
+    /// With its bits inverted, so that it begins as the greatest number.
+    least: AtomicU64,
+    most: AtomicU64,
+}
+
+/// Durations in milliseconds; zeros if there were none.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Times {
+    pub count: u64,
+    pub total: f64,
+    pub least: f64,
+    pub most: f64,
+    pub(crate) mean: f64,
+    pub(crate) deviation: f64,
+}
+
+impl Timing {
+    fn add(&self, micros: u64) {
+        for (extreme, value) in [(&self.least, !micros), (&self.most, micros)] {
+            if extreme.load(Relaxed) < value {
+                extreme.fetch_max(value, Relaxed);
+            }
+        }
+        let square = micros as f64 * micros as f64;
+        // The closure always answers: there is no failure to look at.
+        let _ =
+            self.squares.fetch_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + square).to_bits()));
+        self.total.fetch_add(micros, Relaxed);
+        self.count.fetch_add(1, Relaxed);
+    }
+}
+
+impl Times {
+    fn of<'t>(timings: impl Iterator<Item = &'t Timing>) -> Times {
+        let (mut count, mut total, mut squares, mut least, mut most) = (0, 0, 0.0, u64::MAX, 0);
+        for timing in timings {
+            count += timing.count.load(Relaxed);
+            total += timing.total.load(Relaxed);
+            squares += f64::from_bits(timing.squares.load(Relaxed));
+            least = least.min(!timing.least.load(Relaxed));
+            most = most.max(timing.most.load(Relaxed));
+        }
+        if count == 0 {
+            return Times::default();
+        }
+        let mean = total as f64 / count as f64;
+        let deviation = (squares / count as f64 - mean * mean).max(0.0).sqrt();
+        let [total, least, most, mean, deviation] =
+            [total as f64, least.min(most) as f64, most as f64, mean, deviation]
+                .map(|micros| micros / 1000.0);
+        Times { count, total, least, most, mean, deviation }
+    }
+}
+
+impl StatementUsage {
+    pub fn is_gone(&self) -> bool {
+        self.is_gone.load(Relaxed)
+    }
+
+    pub fn planned(&self, micros: u64) {
+        self.planning.add(micros);
+    }
+
+    pub fn ran(&self, micros: u64, rows: u64) {
+        let (timing, all_rows) = self.running.own();
+        timing.add(micros);
+        all_rows.fetch_add(rows, Relaxed);
+    }
+
+    pub fn plans(&self) -> Times {
+        Times::of([&self.planning].into_iter())
+    }
+
+    pub fn calls(&self) -> Times {
+        Times::of(self.running.all().map(|(timing, _)| timing))
+    }
+
+    pub fn rows(&self) -> u64 {
+        self.running.all().map(|(_, rows)| rows.load(Relaxed)).sum()
+    }
+}
+
+/// All statements of a node.
+pub struct Statements(RwLock<Table>);
+
+struct Table {
+    entries: HashMap<StatementKey, Entry>,
+    evictions: u64,
+    reset_at: i64,
+}
+
+struct Entry {
+    usage: Arc<StatementUsage>,
+    /// Calls, the older ones counting less; and the number of calls that it was computed from.
+    weight: f64,
+    weighed: u64,
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        self.usage.is_gone.store(true, Relaxed);
+    }
+}
+
+impl Default for Statements {
+    fn default() -> Statements {
+        Statements(RwLock::new(Table { entries: HashMap::new(), evictions: 0, reset_at: now() }))
+    }
+}
+
+impl Statements {
+    /// The counters of a statement. A new one takes the place of the least used if there are `most` already.
+    pub fn of(&self, key: StatementKey, most: usize, text: impl FnOnce() -> String) -> Arc<StatementUsage> {
+        if let Some(entry) = self.0.read().entries.get(&key) {
+            return entry.usage.clone();
+        }
+        let usage = Arc::new(StatementUsage {
+            key,
+            text: text(),
+            plan: Mutex::default(),
+            is_gone: AtomicBool::new(false),
+            planning: Timing::default(),
+            running: Striped::default(),
+        });
+        let mut table = self.0.write();
+        if table.entries.len() >= most {
+            table.evict_to(most - most.div_ceil(EVICTED_ONE_IN));
+        }
+        table.entries.entry(key).or_insert_with(|| Entry { usage, weight: 0.0, weighed: 0 }).usage.clone()
+    }
+
+    pub fn all(&self) -> Vec<Arc<StatementUsage>> {
+        self.0.read().entries.values().map(|entry| entry.usage.clone()).collect()
+    }
+
+    /// How often statements had to make room, and since when, in microseconds since 2000-01-01 UTC.
+    pub(crate) fn evictions(&self) -> (u64, i64) {
+        let table = self.0.read();
+        (table.evictions, table.reset_at)
+    }
+
+    /// Forgets some statements. If none is left, all begins anew.
+    pub fn reset(&self, goes: impl Fn(&StatementKey) -> bool) {
+        let mut table = self.0.write();
+        table.entries.retain(|key, _| !goes(key));
+        if table.entries.is_empty() {
+            (table.evictions, table.reset_at) = (0, now());
+        }
+    }
+}
+
+impl Table {
+    fn evict_to(&mut self, left: usize) {
+        let weigh = |(key, entry): (&StatementKey, &mut Entry)| {
+            let calls = entry.usage.calls().count;
+            entry.weight = entry.weight * DECAY + calls.saturating_sub(entry.weighed) as f64;
+            entry.weighed = calls;
+            (entry.weight, *key)
+        };
+        let mut weights: Vec<_> = self.entries.iter_mut().map(weigh).collect();
+        weights.sort_unstable_by(|a, b| b.0.total_cmp(&a.0));
+        for (_, key) in weights.iter().skip(left) {
+            self.entries.remove(key);
+        }
+        self.evictions += 1;
+    }
+}

@@ -1,0 +1,38 @@
+//! Functions that need the session, the catalog or the node; all others are `kernels`. As there, a family's file ends with
+//! its table of PostgreSQL's internal names, and a NULL argument of a strict function never gets here.
+//!
+//! - `context`: what such a function knows. `lookup`: from an OID to the function.
+//! - `session`: settings, sequences, sleep, notifications. `transaction`: numbers and snapshots. `lock`: advisory locks.
+//! - `definitions`: `pg_get_…def`, `pg_get_expr`. `visibility`: `pg_…_is_visible`, `to_reg…`.
+//! - `privileges`: `has_…_privilege`, `pg_has_role`. `acl`: values of `aclitem`.
+//! - `objects`, `identify`: objects by their OIDs. `properties`: what indexes can do. `standard`: those of
+//!   `information_schema`.
+//! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
+//! - `partition`: what bounds say about values.
+//! - `sets`: those that return rows. `usage`: counters of statements and tables.
+
+mod acl;
+mod backend;
+mod context;
+mod definitions;
+mod identify;
+mod lock;
+mod lookup;
+mod objects;
+mod partition;
+mod privileges;
+mod properties;
+mod saga;
+mod server;
+mod session;
+mod sets;
+mod size;
+mod standard;
+mod transaction;
+mod usage;
+mod visibility;
+
+pub use context::SystemContext;
+pub use lookup::{scalar, set_returning};
+
+use context::{SetTable, SystemFn, SystemSetFn, Table, int4, is_true, null, oid, text, wrong};

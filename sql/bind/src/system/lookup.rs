@@ -1,0 +1,73 @@
+//! From a function's OID to the system function that computes it.
+
+use super::{
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, partition, privileges,
+    properties, saga, server, session, sets, size, standard, transaction, usage, visibility,
+};
+use crate::Oid;
+use crate::kernels::by_oid;
+use rustc_hash::FxHashMap;
+use std::sync::LazyLock;
+
+const FAMILIES: &[Table] = &[
+    acl::TABLE,
+    backend::TABLE,
+    definitions::TABLE,
+    saga::TABLE,
+    lock::TABLE,
+    objects::TABLE,
+    partition::TABLE,
+    privileges::TABLE,
+    properties::TABLE,
+    server::TABLE,
+    session::TABLE,
+    size::TABLE,
+    transaction::TABLE,
+    usage::TABLE,
+    visibility::TABLE,
+];
+
+const SET_FAMILIES: &[SetTable] = &[sets::SETS, transaction::SETS, usage::SETS];
+
+/// Functions that PostgreSQL defines in SQL.
+const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];
+
+fn lines<L: Copy>(tables: &'static [&'static [L]]) -> impl Iterator<Item = L> {
+    tables.iter().copied().flatten().copied()
+}
+
+pub fn scalar(function: Oid) -> Option<SystemFn> {
+    static ALL: LazyLock<FxHashMap<Oid, SystemFn>> = LazyLock::new(|| {
+        by_oid(lines(FAMILIES)).chain(lines(BY_OID).map(|(oid, run)| (Oid(oid), run))).collect()
+    });
+    ALL.get(&function).copied()
+}
+
+pub fn set_returning(function: Oid) -> Option<SystemSetFn> {
+    static ALL: LazyLock<FxHashMap<Oid, SystemSetFn>> =
+        LazyLock::new(|| by_oid(lines(SET_FAMILIES)).collect());
+    ALL.get(&function).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernels;
+    use crate::registry::Registry;
+
+    #[test]
+    fn every_line_names_a_function_once() {
+        let mut seen = std::collections::HashSet::new();
+        for name in lines(FAMILIES).map(|line| line.0).chain(lines(SET_FAMILIES).map(|line| line.0)) {
+            let (oid, ()) = by_oid([(name, ())].into_iter()).next().expect(name);
+            assert!(
+                kernels::scalar(oid).is_none() && kernels::set_returning(oid).is_none(),
+                "{name} is a kernel"
+            );
+            assert!(seen.insert(name), "{name} stands twice");
+        }
+        for (oid, _) in lines(BY_OID) {
+            assert!(Registry::get().proc(Oid(oid)).is_some(), "{oid}");
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! How a running statement is told to stop.
+
+use crate::{Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use tokio::time::Instant;
+
+/// Why a statement has to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum CancelReason {
+    UserRequest = 1,
+    StatementTimeout = 2,
+    LockTimeout = 3,
+    Shutdown = 4,
+    /// The client's end of the connection is closed.
+    ClientGone = 5,
+}
+
+/// Set from outside (CancelRequest, timeouts, shutdown), asked between rows. Between statements, while the session
+/// waits for its client, there is nothing to cancel: a request that comes then must not meet the next statement.
+#[derive(Clone, Debug, Default)]
+pub struct CancelToken(Arc<Cancel>);
+
+#[derive(Debug, Default)]
+struct Cancel {
+    /// A `CancelReason`, `RUNS` or `RESTS`.
+    reason: AtomicU8,
+    /// Commits that are waited for.
+    held: AtomicU32,
+    /// When a procedure ended its transaction last: the time of `transaction_timeout` begins anew there.
+    next_transaction: Mutex<Option<Instant>>,
+}
+
+/// As long as this is there a cancel waits: a commit that is on its way has an outcome, which belongs to whoever asked
+/// for it. PostgreSQL holds interrupts off at the same place.
+pub struct HeldOff(CancelToken);
+
+impl Drop for HeldOff {
+    fn drop(&mut self) {
+        self.0.0.held.fetch_sub(1, Ordering::Release);
+    }
+}
+
+/// What the token holds beside a `CancelReason`.
+const RUNS: u8 = 0;
+
+const RESTS: u8 = u8::MAX;
+
+impl CancelToken {
+    /// Cancels what runs, if anything does. The end of the session reaches it in any case.
+    pub fn cancel(&self, reason: CancelReason) {
+        match reason {
+            CancelReason::Shutdown => self.0.reason.store(reason as u8, Ordering::Release),
+            // Whoever comes first tells why.
+            _ => {
+                let order = (Ordering::AcqRel, Ordering::Relaxed);
+                let _ = self.0.reason.compare_exchange(RUNS, reason as u8, order.0, order.1);
+            }
+        }
+    }
+
+    /// Work begins that can be cancelled.
+    pub fn begin(&self) {
+        if self.0.reason.load(Ordering::Relaxed) == RESTS {
+            // The end of the session may have come in between: it stays.
+            let _ = self.0.reason.compare_exchange(RESTS, RUNS, Ordering::AcqRel, Ordering::Relaxed);
+        }
+    }
+
+    /// The session waits for its client. Forgets a request that came too late for the statement it meant.
+    pub fn rest(&self) {
+        self.0.reason.store(RESTS, Ordering::Release);
+    }
+
+    /// Holds a cancel off until the answer is dropped.
+    pub fn hold_off(&self) -> HeldOff {
+        self.0.held.fetch_add(1, Ordering::Release);
+        HeldOff(self.clone())
+    }
+
+    /// The running statement has ended a transaction and goes on in the next one.
+    pub fn begin_next_transaction(&self) {
+        *self.0.next_transaction.lock() = Some(Instant::now());
+    }
+
+    pub fn next_transaction_began(&self) -> Option<Instant> {
+        *self.0.next_transaction.lock()
+    }
+
+    pub fn is_held_off(&self) -> bool {
+        self.0.held.load(Ordering::Acquire) > 0
+    }
+
+    /// 57014, 57P01 or 08006 when cancelled, unless that is held off.
+    pub fn check(&self) -> Result<()> {
+        match self.0.reason.load(Ordering::Relaxed) {
+            RUNS | RESTS => Ok(()),
+            _ if self.is_held_off() => Ok(()),
+            2 => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")),
+            3 => Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")),
+            4 => Err(SqlError::new(
+                SqlState::ADMIN_SHUTDOWN,
+                "terminating connection due to administrator command",
+            )),
+            5 => Err(SqlError::new(SqlState::CONNECTION_FAILURE, "connection to client lost")),
+            _ => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")),
+        }
+    }
+}

@@ -1,0 +1,490 @@
+//! The catalog: descriptors of databases, schemas, tables, indexes, … kept as ordinary MVCC rows.
+//!
+//! - `descriptor`: what an object is, as stored.
+//! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
+//!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
+//! - `rows`: types whose values are rows; `family`: tables below others; `inherited`: what they have from them; `collations`.
+//! - `unmigrated`: partitioned tables as older builds have left them.
+//! - `keys`: types that keys can have. `sequences`, `sagas`.
+//! - `expressions`: where expressions are stored; `bindings` and `kept_text`: how they refer to objects.
+//! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
+//! - `builtin`: the relations and rows that every database has.
+//! - `feature`: what a build has to know to open a directory.
+//! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
+//!   which are read with the `rights` of now.
+
+mod bindings;
+pub mod builtin;
+mod collations;
+pub mod descriptor;
+mod expressions;
+mod family;
+pub mod feature;
+mod history;
+mod inherited;
+pub mod kept_text;
+pub mod keys;
+mod naming;
+mod overlay;
+mod references;
+mod rights;
+mod rows;
+pub mod sagas;
+pub mod sequences;
+pub mod store;
+mod unmigrated;
+
+pub use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
+pub use builtin::definition::{
+    VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
+};
+pub use descriptor::*;
+pub use expressions::ExpressionOwner;
+pub use family::ColumnMap;
+pub use feature::{FEATURES, Feature, Requirements};
+pub use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
+pub use kept_text::{functions_kept, kept_function};
+pub use keys::key_kind;
+pub use keys::{has_key, has_nested_key, storage_of};
+pub use naming::{LONGEST_NAME, made_up_names};
+pub use overlay::{Change, TxnCatalog};
+pub use references::KeyOfTable;
+pub use rows::domain_row;
+pub use sequences::retyped as retyped_sequence;
+pub use sequences::{NEXTVAL, sequence_of};
+pub use store::CatalogStore;
+
+use crate::Oid;
+use crate::memo::Memo;
+use crate::registry::extension::{self, Known};
+use crate::registry::{RangeRow, Registry};
+use crate::types::TypeRef;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use storage::Ts;
+
+/// What the names of sessions' schemas begin with.
+pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
+
+/// All descriptors visible at one timestamp. Cheap to clone, copied on write.
+#[derive(Clone, Debug, Default)]
+pub struct CatalogSnapshot {
+    /// Commit timestamp of the newest descriptor in it; plans are cached under it.
+    pub version: Ts,
+    /// Tells the snapshots of transactions with DDL of their own apart; 0 for committed ones.
+    pub local_version: u32,
+    pub database: Oid,
+    objects: Arc<HashMap<Oid, Arc<Descriptor>>>,
+    /// (schema, relation name) -> relation (tables, indexes, sequences, views, composite types share a
+    /// name space).
+    relations: Arc<BTreeMap<(Oid, String), Oid>>,
+    schemas: Arc<BTreeMap<String, Oid>>,
+    types: Arc<BTreeMap<(Oid, String), Oid>>,
+    /// Array type -> its element type, for types that are not built in.
+    arrays: Arc<HashMap<Oid, Oid>>,
+    /// Functions of a name, whatever their arguments.
+    functions: Arc<BTreeMap<(Oid, String), Vec<Oid>>>,
+    collations: Arc<BTreeMap<(Oid, String), Oid>>,
+    sagas: Arc<BTreeMap<(Oid, String), Oid>>,
+    roles: Arc<BTreeMap<String, Oid>>,
+    databases: Arc<BTreeMap<String, Oid>>,
+    extensions: Arc<BTreeMap<String, Oid>>,
+    /// Table -> its indexes, in creation (OID) order.
+    indexes: Arc<HashMap<Oid, Vec<Oid>>>,
+    /// Referenced table -> tables with a foreign key to it.
+    referenced_by: Arc<HashMap<Oid, Vec<Oid>>>,
+    /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
+    children: Arc<HashMap<Oid, Vec<Oid>>>,
+    /// Table -> what it is to become.
+    successors: Arc<HashMap<Oid, Oid>>,
+    /// What was compiled from its objects: shared by its clones and dropped by the first change.
+    pub compiled: Arc<Memo<Oid>>,
+    /// Set where these are earlier definitions with the current privileges.
+    pub past: Option<Arc<rights::PastCatalog>>,
+}
+
+impl CatalogSnapshot {
+    /// The catalog of a database with these objects, the shared ones among them.
+    pub fn of(database: Oid, objects: impl Iterator<Item = Descriptor>) -> CatalogSnapshot {
+        let mut snapshot = CatalogSnapshot { database, ..Default::default() };
+        objects.for_each(|object| snapshot.put(object));
+        snapshot
+    }
+
+    /// The casts that users have made.
+    pub fn casts(&self) -> &[UserCast] {
+        match self.get(self.database).map(|found| &**found) {
+            Some(Descriptor::Database(database)) => &database.casts,
+            _ => &[],
+        }
+    }
+
+    pub fn cast(&self, source: Oid, target: Oid) -> Option<&UserCast> {
+        self.casts().iter().find(|cast| (cast.source, cast.target) == (source, target))
+    }
+
+    pub fn get(&self, oid: Oid) -> Option<&Arc<Descriptor>> {
+        self.objects.get(&oid)
+    }
+
+    pub fn objects(&self) -> impl Iterator<Item = &Arc<Descriptor>> {
+        self.objects.values()
+    }
+
+    pub fn schema(&self, name: &str) -> Option<Oid> {
+        self.schemas.get(name).copied()
+    }
+
+    /// Whether a schema is that of a session.
+    pub fn is_temporary(&self, schema: Oid) -> bool {
+        self.get(schema).is_some_and(|schema| schema.name().starts_with(TEMPORARY_SCHEMA))
+    }
+
+    pub fn role(&self, name: &str) -> Option<&RoleDescriptor> {
+        self.roles.get(name).and_then(|oid| self.role_by_oid(*oid))
+    }
+
+    pub fn role_by_oid(&self, oid: Oid) -> Option<&RoleDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Role(role)) => Some(role),
+            _ => None,
+        }
+    }
+
+    pub fn database(&self, name: &str) -> Option<&DatabaseDescriptor> {
+        match self.databases.get(name).and_then(|oid| self.get(*oid)).map(|d| &**d) {
+            Some(Descriptor::Database(database)) => Some(database),
+            _ => None,
+        }
+    }
+
+    /// The relation of that name in a schema: table, index, sequence, view or composite type.
+    pub fn relation(&self, schema: Oid, name: &str) -> Option<&Arc<Descriptor>> {
+        self.relations.get(&(schema, name.to_owned())).and_then(|oid| self.get(*oid))
+    }
+
+    pub fn table(&self, oid: Oid) -> Option<&TableDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Table(table)) => Some(table),
+            _ => None,
+        }
+    }
+
+    pub fn view(&self, oid: Oid) -> Option<&ViewDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::View(view) => Some(view),
+            _ => None,
+        }
+    }
+
+    pub fn index(&self, oid: Oid) -> Option<&IndexDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Index(index)) => Some(index),
+            _ => None,
+        }
+    }
+
+    pub fn sequence(&self, oid: Oid) -> Option<&SequenceDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Sequence(sequence)) => Some(sequence),
+            _ => None,
+        }
+    }
+
+    /// The sequence that a column counts with. A serial column that became an identity has two of them, until the first is
+    /// dropped: the newer one counts.
+    pub fn sequence_of_column(&self, table: Oid, column: i16) -> Option<&SequenceDescriptor> {
+        let owned = self.objects().filter_map(|object| match &**object {
+            Descriptor::Sequence(sequence) if sequence.owned_by == Some((table, column)) => Some(sequence),
+            _ => None,
+        });
+        owned.max_by_key(|sequence| sequence.oid)
+    }
+
+    /// The identity column whose sequence it is, with its table: the two go together.
+    pub fn identity_of(&self, sequence: &SequenceDescriptor) -> Option<(&TableDescriptor, &Column)> {
+        let (table, column) = sequence.owned_by?;
+        let counts = self.sequence_of_column(table, column).is_some_and(|found| found.oid == sequence.oid);
+        let table = self.table(table).filter(|_| counts)?;
+        table.column(column).filter(|column| column.identity.is_some()).map(|column| (table, column))
+    }
+
+    /// The indexes of a table, oldest first.
+    pub fn indexes_of(&self, table: Oid) -> impl Iterator<Item = &IndexDescriptor> {
+        self.indexes.get(&table).into_iter().flatten().filter_map(|oid| self.index(*oid))
+    }
+
+    /// What a table is to become, while an ALTER TABLE is under way.
+    pub fn successor_of(&self, table: Oid) -> Option<&SuccessorDescriptor> {
+        match &**self.get(*self.successors.get(&table)?)? {
+            Descriptor::Successor(successor) => Some(successor),
+            _ => None,
+        }
+    }
+
+    /// The tables that have one.
+    pub fn with_successors(&self) -> impl Iterator<Item = Oid> {
+        self.successors.keys().copied()
+    }
+
+    /// Tables whose foreign keys point at `table`.
+    pub fn referencing(&self, table: Oid) -> impl Iterator<Item = &TableDescriptor> {
+        self.referenced_by.get(&table).into_iter().flatten().filter_map(|oid| self.table(*oid))
+    }
+
+    /// The enum or domain of that name in a schema; `type_named` knows row types too.
+    pub fn user_type(&self, schema: Oid, name: &str) -> Option<Oid> {
+        self.types.get(&(schema, name.to_owned())).copied()
+    }
+
+    /// A type that is not built in; array types have no descriptor of their own.
+    pub fn type_by_oid(&self, oid: Oid) -> Option<&TypeDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Type(ty)) => Some(ty),
+            _ => None,
+        }
+    }
+
+    /// The element type of a user-defined type's array type.
+    pub fn user_array_element(&self, array: Oid) -> Option<Oid> {
+        self.arrays.get(&array).copied().or_else(|| self.row_of_array(array))
+    }
+
+    /// The array type of a type that is not built in.
+    pub fn user_array_of(&self, element: Oid) -> Option<Oid> {
+        let own = self.type_by_oid(element).map(|ty| ty.array_oid);
+        let of_extension = || Registry::get().array_of(element).filter(|ty| self.arrays.contains_key(ty));
+        own.or_else(|| self.array_of_row(element)).or_else(of_extension)
+    }
+
+    pub fn domain(&self, oid: Oid) -> Option<&Domain> {
+        match &self.type_by_oid(oid)?.definition {
+            TypeDefinition::Domain(domain) => Some(domain),
+            _ => None,
+        }
+    }
+
+    /// What values of a type are: those of a domain are its base type's. A column may have a collation of its own.
+    pub fn base_type(&self, ty: TypeRef) -> TypeRef {
+        let mut base = ty;
+        while base.oid >= Oid::FIRST_USER
+            && let Some(domain) = self.domain(base.oid)
+        {
+            let collation = if base.collation == Oid::NONE { domain.base.collation } else { base.collation };
+            base = TypeRef { collation, ..domain.base };
+        }
+        base
+    }
+
+    /// The type whose operator classes serve a type: enums share one, rows another, arrays a third.
+    pub fn class_type(&self, ty: Oid) -> Oid {
+        let base = self.base_type(TypeRef::of(ty)).oid;
+        if base == Oid::RECORD_ARRAY {
+            Oid::ANYARRAY
+        } else if Registry::get().type_by_oid(base).is_some() {
+            base
+        } else if let Some(row) = RangeRow::of_user(base) {
+            if row.range == base { Oid::ANYRANGE } else { Oid::ANYMULTIRANGE }
+        } else if self.is_row_type(base) {
+            Oid::RECORD
+        } else if self.user_array_element(base).is_some() {
+            Oid::ANYARRAY
+        } else {
+            Oid::ANYENUM
+        }
+    }
+
+    pub fn function(&self, oid: Oid) -> Option<&FunctionDescriptor> {
+        match self.get(oid).map(|d| &**d) {
+            Some(Descriptor::Function(function)) => Some(function),
+            _ => None,
+        }
+    }
+
+    pub fn extension(&self, name: &str) -> Option<&ExtensionDescriptor> {
+        match self.extensions.get(name).and_then(|oid| self.get(*oid)).map(|d| &**d) {
+            Some(Descriptor::Extension(extension)) => Some(extension),
+            _ => None,
+        }
+    }
+
+    /// Those of the database.
+    pub fn extensions(&self) -> impl Iterator<Item = &ExtensionDescriptor> {
+        self.extensions.keys().filter_map(|name| self.extension(name))
+    }
+
+    /// The schema of an object of the registry that one of the database's extensions brings.
+    pub fn schema_by_extension(&self, object: Oid) -> Option<Oid> {
+        if self.extensions.is_empty() {
+            return None;
+        }
+        self.extension(extension::bringing(object)?.name).map(|extension| extension.schema)
+    }
+
+    /// Whether the database has an object of the registry: all but those of extensions that are not there.
+    pub fn has(&self, object: Oid) -> bool {
+        extension::bringing(object).is_none_or(|known| self.extension(known.name).is_some())
+    }
+
+    /// The functions of a name, in all schemas.
+    pub fn functions_of_name(&self, name: &str) -> Vec<&FunctionDescriptor> {
+        let named = self.functions.iter().filter(|((_, own), _)| own == name);
+        named.flat_map(|(_, oids)| oids).filter_map(|oid| self.function(*oid)).collect()
+    }
+
+    /// The functions of that name in a schema.
+    pub fn functions_named(&self, schema: Oid, name: &str) -> impl Iterator<Item = &FunctionDescriptor> {
+        let found = self.functions.get(&(schema, name.to_owned()));
+        found.into_iter().flatten().filter_map(|oid| self.function(*oid))
+    }
+
+    /// All functions of a schema.
+    pub fn functions_in(&self, schema: Oid) -> impl Iterator<Item = &Arc<Descriptor>> {
+        self.functions
+            .range((schema, String::new())..)
+            .take_while(move |((s, _), _)| *s == schema)
+            .flat_map(|(_, oids)| oids.iter().filter_map(|oid| self.get(*oid)))
+    }
+
+    /// Types of a schema by name.
+    pub fn types_in(&self, schema: Oid) -> impl Iterator<Item = &Arc<Descriptor>> {
+        self.types
+            .range((schema, String::new())..)
+            .take_while(move |((s, _), _)| *s == schema)
+            .filter_map(|(_, oid)| self.get(*oid))
+    }
+
+    /// Relations of a schema by name.
+    pub fn relations_in(&self, schema: Oid) -> impl Iterator<Item = &Arc<Descriptor>> {
+        self.relations
+            .range((schema, String::new())..)
+            .take_while(move |((s, _), _)| *s == schema)
+            .filter_map(|(_, oid)| self.get(*oid))
+    }
+
+    pub fn schemas(&self) -> impl Iterator<Item = (&str, Oid)> {
+        self.schemas.iter().map(|(name, oid)| (name.as_str(), *oid))
+    }
+
+    /// Adds or replaces one descriptor.
+    pub fn put(&mut self, descriptor: Descriptor) {
+        self.compiled = Arc::default();
+        self.remove(descriptor.oid());
+        let oid = descriptor.oid();
+        let name = descriptor.name().to_owned();
+        match &descriptor {
+            Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).insert(name, oid)),
+            Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).insert(name, oid)),
+            Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).insert(name, oid)),
+            Descriptor::Type(t) => {
+                Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
+                Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
+            }
+            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
+            Descriptor::Collation(c) => {
+                Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
+            }
+            Descriptor::Function(f) => {
+                Arc::make_mut(&mut self.functions).entry((f.schema, name)).or_default().push(oid);
+            }
+            Descriptor::Table(t) => {
+                Arc::make_mut(&mut self.relations).insert((t.schema, name), oid);
+                for parent in t.parents() {
+                    let children = Arc::make_mut(&mut self.children).entry(parent).or_default();
+                    children.insert(children.partition_point(|child| *child < oid), oid);
+                }
+                for key in &t.foreign_keys {
+                    let referencing =
+                        Arc::make_mut(&mut self.referenced_by).entry(key.referenced_table).or_default();
+                    if !referencing.contains(&oid) {
+                        referencing.push(oid);
+                    }
+                }
+            }
+            Descriptor::Index(i) => {
+                Arc::make_mut(&mut self.relations).insert((i.schema, name), oid);
+                let of_table = Arc::make_mut(&mut self.indexes).entry(i.table).or_default();
+                of_table.push(oid);
+                of_table.sort_unstable();
+            }
+            Descriptor::Sequence(s) => drop(Arc::make_mut(&mut self.relations).insert((s.schema, name), oid)),
+            Descriptor::View(v) => drop(Arc::make_mut(&mut self.relations).insert((v.schema, name), oid)),
+            Descriptor::Composite(c) => {
+                Arc::make_mut(&mut self.relations).insert((c.schema, name), oid);
+            }
+            Descriptor::Extension(e) => {
+                for ty in extension::named(&name).into_iter().flat_map(Known::types) {
+                    Arc::make_mut(&mut self.types).insert((e.schema, ty.name.to_owned()), ty.oid);
+                    if ty.elem != Oid::NONE {
+                        Arc::make_mut(&mut self.arrays).insert(ty.oid, ty.elem);
+                    }
+                }
+                Arc::make_mut(&mut self.extensions).insert(name, oid);
+            }
+            Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).insert(s.table.oid, oid)),
+        }
+        Arc::make_mut(&mut self.objects).insert(oid, Arc::new(descriptor));
+    }
+
+    /// Removes a descriptor; nothing happens when it is not there.
+    pub fn remove(&mut self, oid: Oid) {
+        self.compiled = Arc::default();
+        let Some(old) = Arc::make_mut(&mut self.objects).remove(&oid) else { return };
+        let name = old.name().to_owned();
+        match &*old {
+            Descriptor::Database(_) => drop(Arc::make_mut(&mut self.databases).remove(&name)),
+            Descriptor::Role(_) => drop(Arc::make_mut(&mut self.roles).remove(&name)),
+            Descriptor::Schema(_) => drop(Arc::make_mut(&mut self.schemas).remove(&name)),
+            Descriptor::Type(t) => {
+                Arc::make_mut(&mut self.types).remove(&(t.schema, name));
+                Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
+            }
+            Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
+            Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
+            Descriptor::Function(f) => {
+                if let Some(of_name) = Arc::make_mut(&mut self.functions).get_mut(&(f.schema, name)) {
+                    of_name.retain(|function| *function != oid);
+                }
+            }
+            Descriptor::Table(t) => {
+                Arc::make_mut(&mut self.relations).remove(&(t.schema, name));
+                for key in &t.foreign_keys {
+                    unlist(&mut self.referenced_by, key.referenced_table, oid);
+                }
+                t.parents().for_each(|parent| unlist(&mut self.children, parent, oid));
+            }
+            Descriptor::Index(i) => {
+                Arc::make_mut(&mut self.relations).remove(&(i.schema, name));
+                if let Some(of_table) = Arc::make_mut(&mut self.indexes).get_mut(&i.table) {
+                    of_table.retain(|index| *index != oid);
+                }
+            }
+            Descriptor::Sequence(s) => drop(Arc::make_mut(&mut self.relations).remove(&(s.schema, name))),
+            Descriptor::View(v) => drop(Arc::make_mut(&mut self.relations).remove(&(v.schema, name))),
+            Descriptor::Composite(c) => drop(Arc::make_mut(&mut self.relations).remove(&(c.schema, name))),
+            Descriptor::Extension(e) => {
+                for ty in extension::named(&name).into_iter().flat_map(Known::types) {
+                    Arc::make_mut(&mut self.types).remove(&(e.schema, ty.name.to_owned()));
+                    Arc::make_mut(&mut self.arrays).remove(&ty.oid);
+                }
+                Arc::make_mut(&mut self.extensions).remove(&name);
+            }
+            Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).remove(&s.table.oid)),
+        }
+    }
+}
+
+/// Takes an object out of the list of another, and the list away if that was its last.
+fn unlist(lists: &mut Arc<HashMap<Oid, Vec<Oid>>>, of: Oid, object: Oid) {
+    let lists = Arc::make_mut(lists);
+    let Some(list) = lists.get_mut(&of) else { return };
+    list.retain(|listed| *listed != object);
+    if list.is_empty() {
+        lists.remove(&of);
+    }
+}
+
+/// A schema's name, for error fields.
+pub fn schema_name(catalog: &CatalogSnapshot, schema: Oid) -> String {
+    catalog.get(schema).map_or_else(String::new, |d| d.name().to_owned())
+}

@@ -1,0 +1,109 @@
+//! What the names in a stored expression meant when it was created.
+//!
+//! The bindings follow the SQL text as JSON in a comment, so they go wherever the text is copied:
+//!
+//! ```text
+//! 'A' || nextval('s') /*bindings {"objects":[["REG 2205 s",16390]]}*/
+//! ```
+//!
+//! | key in `objects` | OID of |
+//! |---|---|
+//! | `name`, `schema.name` | a type |
+//! | `COLLATE name` | a collation |
+//! | `CALL name` | a function whose call gives its name to a column or to an item of FROM |
+//! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
+//! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
+//!
+//! The JSON has every `*` escaped. An expression that names no object has no comment, nor has one that an older build
+//! stored. Views keep the same lists in `StoredQuery`.
+
+use super::{CatalogSnapshot, StoredRowType};
+use crate::Oid;
+use crate::oid::derived;
+use serde::{Deserialize, Serialize};
+
+pub const CALL_KEY: &str = "CALL ";
+pub const SCHEMA_KEY: &str = "SCHEMA ";
+
+const COMMENT_START: &str = " /*bindings ";
+const COMMENT_END: &str = "*/";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Bindings {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub objects: Vec<(String, Oid)>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub row_types: Vec<StoredRowType>,
+    /// What the text calls its own table, once that has been renamed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub table: Option<String>,
+    /// A name in the text is out of date: a build that skips the comment would misread the expression.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renamed: bool,
+}
+
+impl Bindings {
+    /// The SQL text of a stored expression, and its bindings.
+    pub fn split(stored: &str) -> (&str, Bindings) {
+        let parts = stored.strip_suffix(COMMENT_END).and_then(|rest| rest.rsplit_once(COMMENT_START));
+        // `pg_get_expr` takes any text, with any comment.
+        let parsed = parts.and_then(|(text, json)| Some((text, serde_json::from_str(json).ok()?)));
+        parsed.unwrap_or((stored, Bindings::default()))
+    }
+
+    pub fn of(stored: &str) -> Bindings {
+        Bindings::split(stored).1
+    }
+
+    pub fn is_empty(&self) -> bool {
+        *self == Bindings::default()
+    }
+
+    /// Replaces the bindings of a stored expression.
+    pub fn attach_to(&self, stored: &mut String) {
+        stored.truncate(Bindings::split(stored).0.len());
+        if !self.is_empty() {
+            let json = serde_json::to_string(self).expect("lists of strings and numbers serialize");
+            stored.extend([COMMENT_START, &json.replace('*', "\\u002a"), COMMENT_END]);
+        }
+    }
+
+    pub fn oids(&self) -> impl Iterator<Item = Oid> {
+        self.objects.iter().map(|(_, oid)| *oid).chain(self.row_types.iter().map(|row| row.oid))
+    }
+}
+
+/// The key of a literal of a `reg…` type.
+pub fn literal_key(ty: Oid, literal: &str) -> String {
+    format!("REG {ty} {literal}")
+}
+
+impl CatalogSnapshot {
+    /// The object whose descriptor defines an OID: the element type for an array type, the relation for a row type.
+    pub fn defining_object(&self, oid: Oid) -> Oid {
+        let element = self.user_array_element(oid).unwrap_or(oid);
+        derived::relation_of_row_type(element).unwrap_or(element)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_documented_format() {
+        let stored = r#"'A' || nextval('s') /*bindings {"objects":[["REG 2205 s",16390]]}*/"#;
+        let (text, bindings) = Bindings::split(stored);
+        assert_eq!(text, "'A' || nextval('s')");
+        assert_eq!(bindings.objects, [(literal_key(Oid::REGCLASS, "s"), Oid(16390))]);
+    }
+
+    #[test]
+    fn no_name_ends_the_comment() {
+        let bindings = Bindings { table: Some("*/ /*bindings ".to_owned()), ..Bindings::default() };
+        let mut stored = "' /*bindings {}*/'".to_owned();
+        bindings.attach_to(&mut stored);
+        assert_eq!(Bindings::split(&stored), ("' /*bindings {}*/'", bindings));
+    }
+}

@@ -1,0 +1,220 @@
+//! What the catalog stores of each object, as JSON in the value of its row. Fields are only added,
+//! with a default; a field never changes its meaning.
+//!
+//! A file for each kind of object; `access` has roles and privilege lists, `column`, `constraint`, `partition`,
+//! `policy` and `trigger` have what a table is made of; `successor`: what it is to become.
+
+mod access;
+mod aggregate;
+mod cast;
+mod collation;
+mod column;
+mod constraint;
+mod extension;
+mod function;
+mod index;
+mod partition;
+mod policy;
+mod saga;
+mod schema;
+mod sequence;
+mod successor;
+mod table;
+mod trigger;
+mod types;
+mod view;
+
+pub use access::*;
+pub use aggregate::*;
+pub use cast::*;
+pub use collation::*;
+pub use column::*;
+pub use constraint::*;
+pub use extension::*;
+pub use function::*;
+pub use index::*;
+pub use partition::*;
+pub use policy::*;
+pub use saga::*;
+pub use schema::*;
+pub use sequence::*;
+pub use successor::*;
+pub use table::*;
+pub use trigger::*;
+pub use types::*;
+pub use view::*;
+
+use crate::Oid;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+
+/// One object of the catalog.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Descriptor {
+    Database(DatabaseDescriptor),
+    Role(RoleDescriptor),
+    Schema(SchemaDescriptor),
+    Table(TableDescriptor),
+    Index(IndexDescriptor),
+    Sequence(SequenceDescriptor),
+    View(ViewDescriptor),
+    Type(TypeDescriptor),
+    Composite(CompositeDescriptor),
+    Function(FunctionDescriptor),
+    Collation(CollationDescriptor),
+    Saga(SagaDescriptor),
+    Extension(ExtensionDescriptor),
+    Successor(SuccessorDescriptor),
+}
+
+impl Descriptor {
+    pub fn oid(&self) -> Oid {
+        match self {
+            Descriptor::Database(d) => d.oid,
+            Descriptor::Role(d) => d.oid,
+            Descriptor::Schema(d) => d.oid,
+            Descriptor::Table(d) => d.oid,
+            Descriptor::Index(d) => d.oid,
+            Descriptor::Sequence(d) => d.oid,
+            Descriptor::View(d) => d.oid,
+            Descriptor::Type(d) => d.oid,
+            Descriptor::Composite(d) => d.oid,
+            Descriptor::Function(d) => d.oid,
+            Descriptor::Collation(d) => d.oid,
+            Descriptor::Saga(d) => d.oid,
+            Descriptor::Extension(d) => d.oid,
+            Descriptor::Successor(d) => d.oid,
+        }
+    }
+
+    /// The database it belongs to; `Oid::NONE` for what all databases share.
+    pub fn database(&self) -> Oid {
+        match self {
+            Descriptor::Database(_) | Descriptor::Role(_) => Oid::NONE,
+            Descriptor::Schema(d) => d.database,
+            Descriptor::Table(d) => d.database,
+            Descriptor::Index(d) => d.database,
+            Descriptor::Sequence(d) => d.database,
+            Descriptor::View(d) => d.database,
+            Descriptor::Type(d) => d.database,
+            Descriptor::Composite(d) => d.database,
+            Descriptor::Function(d) => d.database,
+            Descriptor::Collation(d) => d.database,
+            Descriptor::Saga(d) => d.database,
+            Descriptor::Extension(d) => d.database,
+            Descriptor::Successor(d) => d.table.database,
+        }
+    }
+
+    /// The same object in another database. What all databases share stays.
+    pub fn in_database(mut self, database: Oid) -> Descriptor {
+        match &mut self {
+            Descriptor::Database(_) | Descriptor::Role(_) => {}
+            Descriptor::Schema(d) => d.database = database,
+            Descriptor::Table(d) => d.database = database,
+            Descriptor::Index(d) => d.database = database,
+            Descriptor::Sequence(d) => d.database = database,
+            Descriptor::View(d) => d.database = database,
+            Descriptor::Type(d) => d.database = database,
+            Descriptor::Composite(d) => d.database = database,
+            Descriptor::Function(d) => d.database = database,
+            Descriptor::Collation(d) => d.database = database,
+            Descriptor::Saga(d) => d.database = database,
+            Descriptor::Extension(d) => d.database = database,
+            Descriptor::Successor(d) => d.table.database = database,
+        }
+        self
+    }
+
+    /// The schema that it stands in.
+    pub fn schema(&self) -> Option<Oid> {
+        match self {
+            Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Schema(_) => None,
+            // It goes with its table. An extension is in no schema, though its functions are.
+            Descriptor::Successor(_) | Descriptor::Extension(_) => None,
+            Descriptor::Table(d) => Some(d.schema),
+            Descriptor::Index(d) => Some(d.schema),
+            Descriptor::Sequence(d) => Some(d.schema),
+            Descriptor::View(d) => Some(d.schema),
+            Descriptor::Type(d) => Some(d.schema),
+            Descriptor::Composite(d) => Some(d.schema),
+            Descriptor::Function(d) => Some(d.schema),
+            Descriptor::Collation(d) => Some(d.schema),
+            Descriptor::Saga(d) => Some(d.schema),
+        }
+    }
+
+    pub fn owner_mut(&mut self) -> Option<&mut Oid> {
+        match self {
+            Descriptor::Database(d) => Some(&mut d.owner),
+            Descriptor::Schema(d) => Some(&mut d.owner),
+            Descriptor::Table(d) => Some(&mut d.owner),
+            Descriptor::Sequence(d) => Some(&mut d.owner),
+            Descriptor::View(d) => Some(&mut d.owner),
+            Descriptor::Type(d) => Some(&mut d.owner),
+            Descriptor::Composite(d) => Some(&mut d.owner),
+            Descriptor::Function(d) => Some(&mut d.owner),
+            Descriptor::Collation(d) => Some(&mut d.owner),
+            Descriptor::Saga(d) => Some(&mut d.owner),
+            Descriptor::Extension(d) => Some(&mut d.owner),
+            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
+        }
+    }
+
+    /// Its privilege list, to change it; `None` for what has none.
+    pub fn acl_mut(&mut self) -> Option<&mut Option<Vec<AclItem>>> {
+        match self {
+            Descriptor::Database(d) => Some(&mut d.acl),
+            Descriptor::Schema(d) => Some(&mut d.acl),
+            Descriptor::Table(d) => Some(&mut d.acl),
+            Descriptor::Sequence(d) => Some(&mut d.acl),
+            Descriptor::View(d) => Some(&mut d.acl),
+            Descriptor::Type(d) => Some(&mut d.acl),
+            Descriptor::Composite(d) => Some(&mut d.acl),
+            Descriptor::Function(d) => Some(&mut d.acl),
+            Descriptor::Saga(d) => Some(&mut d.acl),
+            Descriptor::Index(_)
+            | Descriptor::Role(_)
+            | Descriptor::Successor(_)
+            | Descriptor::Collation(_)
+            | Descriptor::Extension(_) => None,
+        }
+    }
+
+    /// A table, or a view in the shape of one: what can have defaults and triggers.
+    pub fn as_table(&self) -> Option<Cow<'_, TableDescriptor>> {
+        match self {
+            Descriptor::Table(table) => Some(Cow::Borrowed(table)),
+            Descriptor::View(view) => Some(Cow::Owned(view.as_table())),
+            _ => None,
+        }
+    }
+
+    pub fn triggers(&self) -> &[Trigger] {
+        match self {
+            Descriptor::Table(table) => &table.triggers,
+            Descriptor::View(view) => &view.triggers,
+            _ => &[],
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        match self {
+            Descriptor::Database(d) => &d.name,
+            Descriptor::Role(d) => &d.name,
+            Descriptor::Schema(d) => &d.name,
+            Descriptor::Table(d) => &d.name,
+            Descriptor::Index(d) => &d.name,
+            Descriptor::Sequence(d) => &d.name,
+            Descriptor::View(d) => &d.name,
+            Descriptor::Type(d) => &d.name,
+            Descriptor::Composite(d) => &d.name,
+            Descriptor::Function(d) => &d.name,
+            Descriptor::Collation(d) => &d.name,
+            Descriptor::Saga(d) => &d.name,
+            Descriptor::Extension(d) => &d.name,
+            Descriptor::Successor(d) => &d.table.name,
+        }
+    }
+}

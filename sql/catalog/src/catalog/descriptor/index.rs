@@ -1,0 +1,203 @@
+//! Indexes.
+
+use super::TableDescriptor;
+use crate::Oid;
+use crate::types::TypeRef;
+use crate::words::Deferral;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct IndexDescriptor {
+    pub oid: Oid,
+    pub database: Oid,
+    pub name: String,
+    pub schema: Oid,
+    pub table: Oid,
+    /// Number within the table's storage; 0 is the primary index (the rows themselves). One that was built beside
+    /// its table's writers has its OID.
+    pub number: u32,
+    #[serde(default)]
+    pub method: AccessMethod,
+    pub columns: Vec<IndexColumn>,
+    /// INCLUDE columns.
+    #[serde(default)]
+    pub include: Vec<i16>,
+    pub unique: bool,
+    pub primary: bool,
+    /// OID of the constraint that owns it, `Oid::NONE`: a plain index.
+    pub constraint: Oid,
+    #[serde(default)]
+    pub deferral: Deferral,
+    /// EXCLUDE: the operator of each column that no two rows may meet together.
+    #[serde(default)]
+    pub exclusion: Vec<Oid>,
+    /// WHERE of a partial index.
+    #[serde(default)]
+    pub predicate: Option<String>,
+    pub state: IndexState,
+    /// `NULLS NOT DISTINCT`: two nulls are one value to a unique index.
+    #[serde(default)]
+    pub nulls_not_distinct: bool,
+    #[serde(default)]
+    pub options: Vec<(String, String)>,
+    #[serde(default)]
+    pub comment: Option<String>,
+    /// The comment on the constraint that owns it.
+    #[serde(default)]
+    pub constraint_comment: Option<String>,
+    /// The index that its table was clustered on last.
+    #[serde(default)]
+    pub clustered: bool,
+    /// Whether a replica knows the table's rows by it.
+    #[serde(default)]
+    pub replica_identity: bool,
+    /// SET STATISTICS of expressions, by their places from 1. It is kept and shown.
+    #[serde(default)]
+    pub statistics_targets: Vec<(i16, i16)>,
+    /// Of a partition: the index of the partitioned table that it is a part of.
+    #[serde(default)]
+    pub parent: Oid,
+    /// A GIN index has entries (`table::inverted`). One that an older build has made has none until it is built again.
+    #[serde(default)]
+    pub inverted: bool,
+}
+
+impl IndexDescriptor {
+    /// Whether it has an entry for every row, so that queries may read it.
+    pub fn is_valid(&self) -> bool {
+        self.state == IndexState::Public
+    }
+
+    /// Whether the table's rows themselves are this index: they are stored under a primary key, unless it is
+    /// deferrable.
+    pub fn holds_rows(&self) -> bool {
+        self.number == 0
+    }
+
+    /// Whether it has entries of its own.
+    pub fn has_entries(&self) -> bool {
+        match self.method {
+            AccessMethod::Gin => self.inverted,
+            method => !self.holds_rows() && (method.has_entries() || !self.exclusion.is_empty()),
+        }
+    }
+
+    /// The same index, about to be filled from its table's rows.
+    pub fn built_anew(self) -> IndexDescriptor {
+        IndexDescriptor { inverted: self.method == AccessMethod::Gin, ..self }
+    }
+
+    /// Whether something is sorted by its columns: entries of its own, or the rows themselves.
+    pub fn is_sorted(&self) -> bool {
+        self.holds_rows() || self.has_entries()
+    }
+
+    /// What its columns are called: by column, by function, or `expr`; a number tells equal ones apart.
+    pub fn column_names(&self, table: &TableDescriptor) -> Vec<String> {
+        let mut names: Vec<String> = vec![];
+        let included =
+            self.include.iter().map(|number| IndexColumn { column: *number, ..Default::default() });
+        for column in self.columns.iter().cloned().chain(included) {
+            let own = column.plain_name(table);
+            let numbered = (0..).map(|n| if n == 0 { own.clone() } else { format!("{own}{n}") });
+            names.extend(numbered.skip_while(|name| names.contains(name)).take(1).collect::<Vec<_>>());
+        }
+        names
+    }
+}
+
+/// One column of an index.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IndexColumn {
+    /// Column number; 0: `expr`.
+    pub column: i16,
+    #[serde(default)]
+    pub expr: Option<String>,
+    /// Type of `expr`.
+    #[serde(default)]
+    pub expr_type: Option<TypeRef>,
+    pub descending: bool,
+    pub nulls_first: bool,
+    /// OID of the operator class, `Oid::NONE`: the type's default one.
+    #[serde(default)]
+    pub class: Oid,
+    /// The collation that was asked for, `Oid::NONE`: the column's. The entries lie in the order of bytes all the same:
+    /// they serve equality, not an order by language.
+    #[serde(default)]
+    pub collation: Oid,
+}
+
+impl IndexColumn {
+    /// The type of its values, as declared.
+    pub fn type_in(&self, table: &TableDescriptor) -> Option<TypeRef> {
+        self.expr_type.or_else(|| table.column(self.column).map(|column| column.ty))
+    }
+
+    /// The name that it gives an index's column, and the index itself.
+    pub fn plain_name(&self, table: &TableDescriptor) -> String {
+        match &self.expr {
+            None => table.column(self.column).map_or_else(String::new, |c| c.name.clone()),
+            Some(text) => match crate::parse::expression(text) {
+                Ok(sqlparser::ast::Expr::Function(call)) => {
+                    let last = call.name.0.last().and_then(|part| part.as_ident());
+                    last.map(|ident| ident.value.clone()).unwrap_or_default()
+                }
+                _ => "expr".to_owned(),
+            },
+        }
+    }
+}
+
+/// How an index finds rows. Those that are neither sorted nor inverted have no entries: they are kept and shown, and queries read
+/// the table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AccessMethod {
+    #[default]
+    Btree,
+    /// Sorted here, too.
+    Hash,
+    Gist,
+    Gin,
+    SpGist,
+    Brin,
+    /// Of the extension.
+    Bloom,
+    /// Of the extension `vector`, as the next one.
+    Hnsw,
+    IvfFlat,
+}
+
+impl AccessMethod {
+    /// All of them: name and OID in `pg_am`.
+    pub const ALL: [(AccessMethod, &'static str, Oid); 9] = [
+        (AccessMethod::Btree, "btree", Oid(403)),
+        (AccessMethod::Hash, "hash", Oid(405)),
+        (AccessMethod::Gist, "gist", Oid(783)),
+        (AccessMethod::Gin, "gin", Oid(2742)),
+        (AccessMethod::SpGist, "spgist", Oid(4000)),
+        (AccessMethod::Brin, "brin", Oid(3580)),
+        (AccessMethod::Bloom, "bloom", Oid(15_631)),
+        (AccessMethod::Hnsw, "hnsw", Oid(16277)),
+        (AccessMethod::IvfFlat, "ivfflat", Oid(16276)),
+    ];
+
+    pub fn name(self) -> &'static str {
+        Self::ALL.iter().find(|(method, ..)| *method == self).map_or("", |(_, name, _)| name)
+    }
+
+    pub fn oid(self) -> Oid {
+        Self::ALL.iter().find(|(method, ..)| *method == self).map_or(Oid::NONE, |(.., oid)| *oid)
+    }
+
+    pub fn has_entries(self) -> bool {
+        matches!(self, AccessMethod::Btree | AccessMethod::Hash | AccessMethod::Gin)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum IndexState {
+    /// Takes writes, answers no reads: being built.
+    WriteOnly,
+    #[default]
+    Public,
+}

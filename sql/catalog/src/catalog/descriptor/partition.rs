@@ -1,0 +1,97 @@
+//! Partitioned tables and their partitions.
+
+use super::IndexColumn;
+use crate::Oid;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// What tells the partition that a row is in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionKey {
+    pub strategy: PartitionStrategy,
+    /// Columns and expressions, each ascending.
+    #[serde(serialize_with = "write_columns", deserialize_with = "key_columns")]
+    pub columns: Vec<IndexColumn>,
+}
+
+impl PartitionKey {
+    /// Whether builds read it that know neither hashes nor expressions.
+    pub fn is_plain(&self) -> bool {
+        self.strategy != PartitionStrategy::Hash && self.columns.iter().all(is_number)
+    }
+}
+
+fn is_number(part: &IndexColumn) -> bool {
+    *part == IndexColumn { column: part.column, ..IndexColumn::default() }
+}
+
+fn write_columns<S: Serializer>(columns: &[IndexColumn], to: S) -> Result<S::Ok, S::Error> {
+    match columns.iter().all(is_number) {
+        true => to.collect_seq(columns.iter().map(|part| part.column)),
+        false => to.collect_seq(columns),
+    }
+}
+
+/// Format version 1 has the numbers of columns alone.
+fn key_columns<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<IndexColumn>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Stored {
+        Number(i16),
+        Whole(IndexColumn),
+    }
+    let whole = |stored| match stored {
+        Stored::Number(column) => IndexColumn { column, ..IndexColumn::default() },
+        Stored::Whole(column) => column,
+    };
+    Ok(Vec::<Stored>::deserialize(from)?.into_iter().map(whole).collect())
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PartitionStrategy {
+    Range,
+    List,
+    Hash,
+}
+
+impl PartitionStrategy {
+    pub fn word(self) -> &'static str {
+        match self {
+            PartitionStrategy::Range => "RANGE",
+            PartitionStrategy::List => "LIST",
+            PartitionStrategy::Hash => "HASH",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Partition {
+    /// The partitioned table.
+    pub of: Oid,
+    pub bound: PartitionBound,
+    /// `false` in format version 1, where its rows lie in the storage of the partitioned table until they are migrated.
+    #[serde(default)]
+    pub has_rows: bool,
+}
+
+/// The values of the key that a partition takes, in neutral text form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PartitionBound {
+    /// Those that no other partition takes.
+    Default,
+    /// `None`: null.
+    List(Vec<Option<String>>),
+    /// `to` is outside. An edge a column of the key.
+    Range { from: Vec<RangeEdge>, to: Vec<RangeEdge> },
+    /// Those whose hash leaves the remainder.
+    Hash { modulus: u32, remainder: u32 },
+}
+
+/// Where a range begins or ends, in one column of the key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RangeEdge<V = String> {
+    /// MINVALUE.
+    Lowest,
+    Value(V),
+    /// MAXVALUE.
+    Highest,
+}

@@ -1,0 +1,327 @@
+//! What older builds would pass over in the catalog's records.
+//!
+//! Records are JSON whose fields are only added, and a build ignores a field that it does not know. Where that would
+//! change what the database does (who may read a row, which rows exclude each other), the field belongs to a feature. A
+//! data directory names the features that its records carry, each before the first such record is written
+//! (`Requirements`), and a build opens no directory that names one it does not know.
+
+use super::keys::has_nested_key;
+use super::sagas::{SAGA_SCHEMA, is_upgraded};
+use super::{Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use crate::Oid;
+use crate::registry::RangeRow;
+use crate::types::TypeRef;
+use crate::words::{Fires, TableMethod, TriggerEvent};
+use std::sync::Arc;
+
+/// Something in a record that a reader must not pass over.
+#[derive(Debug)]
+pub struct Feature {
+    /// As the directory names it.
+    pub name: &'static str,
+    /// Whether an object's record carries it, among those of its database.
+    pub is_in: fn(&Descriptor, &CatalogSnapshot) -> bool,
+}
+
+/// An extension whose types and functions only builds that know it can read.
+macro_rules! extension {
+    ($extension:literal, $feature:literal) => {
+        Feature {
+            name: $feature,
+            is_in: |object, _| matches!(object, Descriptor::Extension(extension) if extension.name == $extension),
+        }
+    };
+}
+
+/// The image of such a transaction has a part that older builds take for damage.
+pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializable", is_in: |_, _| false };
+
+/// Sessions would begin with other settings than ALTER SYSTEM has stored.
+pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
+
+/// The rows of a partition would be looked for in its partitioned table, those of an heir not at all. Tables that are
+/// not migrated yet do not have it: older members of a cluster may still come to lead.
+pub const FAMILIES: Feature = Feature {
+    name: "families-of-tables",
+    is_in: |object, _| {
+        table_of(object).is_some_and(|table| {
+            table.partitioned.as_ref().is_some_and(|key| !key.is_plain())
+                || table.partition.as_ref().is_some_and(|partition| partition.has_rows)
+                || !table.inherits.is_empty()
+        })
+    },
+};
+
+/// Older builds cannot read such a record, nor start a saga in the tables that go with it.
+pub const SAGA_OBJECTS: Feature = Feature {
+    name: "saga-objects",
+    is_in: |object, catalog| match object {
+        Descriptor::Table(table) => Some(table.schema) == catalog.schema(SAGA_SCHEMA) && is_upgraded(catalog),
+        other => matches!(other, Descriptor::Saga(_)),
+    },
+};
+
+/// All that this build knows. One that has been in a release stays here for ever.
+pub const FEATURES: &[Feature] = &[
+    Feature {
+        name: "row-security",
+        is_in: |object, _| {
+            let security = table_of(object).map(|table| &table.row_security);
+            security.is_some_and(|security| security.enabled || !security.policies.is_empty())
+        },
+    },
+    Feature {
+        name: "exclusion-constraints",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if !index.exclusion.is_empty()),
+    },
+    Feature {
+        // Without what their names mean, the tables of whoever asks would decide.
+        name: "subqueries-in-policies",
+        is_in: |object, _| {
+            let policies = table_of(object).map_or(&[][..], |table| &table.row_security.policies);
+            let relations = policies.iter().flat_map(|p| p.using_relations.iter().chain(&p.check_relations));
+            relations.count() > 0
+        },
+    },
+    extension!("bloom", "extension-bloom"),
+    extension!("btree_gin", "extension-btree_gin"),
+    extension!("btree_gist", "extension-btree_gist"),
+    extension!("citext", "extension-citext"),
+    extension!("fuzzystrmatch", "extension-fuzzystrmatch"),
+    extension!("hstore", "extension-hstore"),
+    extension!("intarray", "extension-intarray"),
+    extension!("ltree", "extension-ltree"),
+    extension!("pg_stat_statements", "extension-pg_stat_statements"),
+    extension!("pg_trgm", "extension-pg_trgm"),
+    extension!("tablefunc", "extension-tablefunc"),
+    extension!("unaccent", "extension-unaccent"),
+    extension!("vector", "extension-vector"),
+    Feature {
+        // Such a body would run with the caller's rights, or find the caller's tables.
+        name: "functions-with-a-session",
+        is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
+    },
+    Feature {
+        name: "aggregates",
+        is_in: |object, _| matches!(object, Descriptor::Function(function) if function.aggregate.is_some()),
+    },
+    Feature { name: "collations", is_in: |object, _| matches!(object, Descriptor::Collation(_)) },
+    Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
+    Feature {
+        name: "casts",
+        is_in: |object, _| matches!(object, Descriptor::Database(database) if !database.casts.is_empty()),
+    },
+    Feature {
+        // They would run at another time, without their tables, or make the record unreadable.
+        name: "constraint-triggers",
+        is_in: |object, _| {
+            let is_one = |trigger: &Trigger| {
+                trigger.constraint.is_some()
+                    || trigger.old_table.is_some()
+                    || trigger.new_table.is_some()
+                    || trigger.fires != Fires::Origin
+                    || trigger.events.contains(&TriggerEvent::Truncate)
+            };
+            table_of(object).is_some_and(|table| table.triggers.iter().any(is_one))
+        },
+    },
+    Feature {
+        // Keys of arrays, ranges, rows, `jsonb` and `tsvector`.
+        name: "nested-keys",
+        is_in: |object, catalog| match object {
+            Descriptor::Index(index) => {
+                catalog.table(index.table).is_some_and(|table| has_nested_keys(table, catalog))
+            }
+            object => table_of(object).is_some_and(|table| has_nested_keys(table, catalog)),
+        },
+    },
+    Feature {
+        // Rows would be written without their entries.
+        name: "inverted-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted),
+    },
+    FAMILIES,
+    SAGA_OBJECTS,
+    Feature {
+        // All columns of the key would be set.
+        name: "foreign-keys-that-set-some-columns",
+        is_in: |object, _| {
+            table_of(object)
+                .is_some_and(|table| table.foreign_keys.iter().any(|key| !key.set_columns.is_empty()))
+        },
+    },
+    Feature {
+        // Rows would pass unchecked, reach the table without a trigger or a default, or be read with other rights.
+        name: "views-that-act",
+        is_in: |object, _| {
+            let Descriptor::View(view) = object else { return false };
+            view.check_option().is_some()
+                || view.is_security_invoker()
+                || !view.triggers.is_empty()
+                || view.columns.iter().any(|column| column.default.is_some())
+        },
+    },
+    Feature {
+        // Their rows would be looked for in the LSM.
+        name: "btree-tables",
+        is_in: |object, _| table_of(object).is_some_and(|table| table.method() == TableMethod::Btree),
+    },
+    Feature {
+        // The old name would be looked up, and find another object or none.
+        name: "renamed-objects-in-expressions",
+        is_in: |object, _| object.any_expression(|text| Bindings::of(text).renamed),
+    },
+    // Whoever writes the first of them names it: they are none of the catalog's records.
+    LARGE_OBJECTS_FEATURE,
+    PREPARED_SERIALIZABLE,
+    SYSTEM_SETTINGS,
+    Feature {
+        // Sessions would begin with other settings.
+        name: "settings-of-roles-in-databases",
+        is_in: |object, _| match object {
+            Descriptor::Database(database) => !database.role_settings.is_empty(),
+            Descriptor::Role(role) => !role.settings_of_all.is_empty(),
+            _ => false,
+        },
+    },
+];
+
+/// Whether a column of one of the table's keys or indexes holds values with others inside.
+fn has_nested_keys(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
+    let is_nested = |ty: TypeRef| {
+        let base = catalog.base_type(ty).oid;
+        base == Oid::TSVECTOR || has_nested_key(base, catalog)
+    };
+    let indexes =
+        catalog.indexes_of(table.oid).filter(|index| index.is_sorted() && index.exclusion.is_empty());
+    indexes.flat_map(|index| &index.columns).any(|column| column.type_in(table).is_some_and(is_nested))
+}
+
+fn table_of(object: &Descriptor) -> Option<&TableDescriptor> {
+    match object {
+        Descriptor::Table(table) => Some(table),
+        Descriptor::Successor(successor) => Some(&successor.table),
+        _ => None,
+    }
+}
+
+/// The data directory, as far as it says who may open it.
+pub trait Requirements: std::fmt::Debug + Send + Sync {
+    /// From now on only builds that know the feature open the directory. Waits for the disk the first time.
+    fn require(&self, feature: &'static Feature) -> storage::Result<()>;
+}
+
+/// Storage that nobody else will ever open.
+impl Requirements for () {
+    fn require(&self, _: &'static Feature) -> storage::Result<()> {
+        Ok(())
+    }
+}
+
+/// To be called before the objects' records are written. `catalog` has them.
+pub(super) fn require_all<'o>(
+    requirements: &dyn Requirements,
+    objects: impl Iterator<Item = &'o Arc<Descriptor>>,
+    catalog: &CatalogSnapshot,
+) -> storage::Result<()> {
+    for object in objects {
+        let mut carried = FEATURES.iter().filter(|feature| (feature.is_in)(object, catalog));
+        carried.try_for_each(|feature| requirements.require(feature))?;
+    }
+    Ok(())
+}
+
+/// A build that does not know them would leave them out of copies of databases.
+pub const LARGE_OBJECTS_FEATURE: Feature = Feature { name: "large-objects", is_in: |_, _| false };
+
+#[cfg(test)]
+mod tests {
+    use super::super::*;
+    use serde::de::{DeserializeOwned, Deserializer, Error, Visitor, value};
+
+    /// Takes the names of a struct's fields from its `Deserialize`, and reads nothing.
+    struct FieldNames<'n>(&'n mut &'static [&'static str]);
+
+    impl<'de> Deserializer<'de> for FieldNames<'_> {
+        type Error = value::Error;
+
+        fn deserialize_struct<V: Visitor<'de>>(
+            self,
+            _: &'static str,
+            fields: &'static [&'static str],
+            _: V,
+        ) -> Result<V::Value, value::Error> {
+            *self.0 = fields;
+            Err(value::Error::custom("their names are enough"))
+        }
+
+        fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, value::Error> {
+            Err(value::Error::custom("not a struct"))
+        }
+
+        serde::forward_to_deserialize_any! {
+            bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+            newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+        }
+    }
+
+    fn fields<T: DeserializeOwned>() -> String {
+        let mut names: &[&str] = &[];
+        assert!(T::deserialize(FieldNames(&mut names)).is_err());
+        let name = std::any::type_name::<T>().rsplit("::").next().unwrap_or_default();
+        format!("{name}: {}\n", names.join(" "))
+    }
+
+    /// A field that is new here is one that every build before this one ignores. If that changes what the database
+    /// does, give it a feature in `FEATURES`; then add it to `fields.txt`.
+    #[test]
+    fn every_field_of_a_record_has_been_looked_at() {
+        let all = [
+            fields::<DatabaseDescriptor>(),
+            fields::<RoleDescriptor>(),
+            fields::<SchemaDescriptor>(),
+            fields::<TableDescriptor>(),
+            fields::<IndexDescriptor>(),
+            fields::<SequenceDescriptor>(),
+            fields::<ViewDescriptor>(),
+            fields::<TypeDescriptor>(),
+            fields::<CompositeDescriptor>(),
+            fields::<FunctionDescriptor>(),
+            fields::<ExtensionDescriptor>(),
+            fields::<SuccessorDescriptor>(),
+            fields::<RoleSettings>(),
+            fields::<AclItem>(),
+            fields::<DefaultAcl>(),
+            fields::<UserCast>(),
+            fields::<CollationDescriptor>(),
+            fields::<SagaDescriptor>(),
+            fields::<UserAggregate>(),
+            fields::<AggregateMode>(),
+            fields::<Membership>(),
+            fields::<Column>(),
+            fields::<CheckConstraint>(),
+            fields::<ForeignKey>(),
+            fields::<FunctionColumn>(),
+            fields::<FunctionArg>(),
+            fields::<IndexColumn>(),
+            fields::<PartitionKey>(),
+            fields::<Partition>(),
+            fields::<RowSecurity>(),
+            fields::<Policy>(),
+            fields::<SequencePosition>(),
+            fields::<RowLayout>(),
+            fields::<ExtendedStatistics>(),
+            fields::<Trigger>(),
+            fields::<TriggerConstraint>(),
+            fields::<crate::types::EnumValue>(),
+            fields::<Domain>(),
+            fields::<MaterializedView>(),
+            fields::<StoredQuery>(),
+            fields::<StoredRowType>(),
+            fields::<Bindings>(),
+            fields::<StoredRelation>(),
+            fields::<TypeRef>(),
+        ];
+        assert_eq!(all.concat(), include_str!("fields.txt"));
+    }
+}

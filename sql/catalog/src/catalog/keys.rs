@@ -1,0 +1,91 @@
+//! Which types can be part of a key, and the keys under which a table is stored.
+
+use super::IndexDescriptor;
+use crate::Oid;
+use crate::catalog::{CatalogSnapshot, TableDescriptor};
+use crate::registry::Registry;
+use crate::types::family::{is_binary, is_shape};
+use crate::types::scalar::is_oid_like;
+use crate::types::{self, TypeRef};
+use storage::engine::Span;
+use storage::key::{KeyKind, prefix_span, table_prefix};
+
+/// The physical kind of a type's column in a key; an enum stands there by its place. `None`: the type has no key form.
+pub fn key_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
+    plain_kind_of(ty, catalog).or_else(|| has_nested_key(ty, catalog).then_some(KeyKind::Bytes))
+}
+
+/// Whether columns of the type can be in keys and indexes.
+pub fn has_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
+    key_kind_of(ty, catalog).is_some()
+}
+
+/// As `key_kind_of`, without the values that have others inside.
+pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
+    let is_enum = ty >= Oid::FIRST_USER && catalog.type_by_oid(ty)?.enum_labels().is_some();
+    if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
+}
+
+/// Whether values of the type have others inside, of which each has a key form.
+pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
+    if ty == Oid::JSONB || Registry::get().range(ty).is_some() {
+        return true;
+    }
+    if let Some(element) = element_of(ty, catalog) {
+        // An array names its elements' domain, which does not say how to read them.
+        let base = catalog.base_type(TypeRef::of(element)).oid;
+        let is_told = base == element
+            || !matches!(base, Oid::JSONB | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT | Oid::TSVECTOR);
+        return is_told && key_kind_of(base, catalog).is_some();
+    }
+    let has_key = |shape: std::sync::Arc<types::RowShape>| {
+        shape.fields.iter().all(|field| key_kind_of(field.base.oid, catalog).is_some())
+    };
+    catalog.row_shape(ty).is_some_and(has_key)
+}
+
+/// As `key_kind_of`, for built-in types without others inside.
+pub fn key_kind(ty: Oid) -> Option<KeyKind> {
+    Some(match ty {
+        Oid::BOOL => KeyKind::Bool,
+        Oid::INT2 => KeyKind::I16,
+        Oid::INT4 | Oid::DATE => KeyKind::I32,
+        Oid::INT8 | Oid::TIME | Oid::TIMESTAMP | Oid::TIMESTAMPTZ => KeyKind::I64,
+        Oid::FLOAT4 => KeyKind::F32,
+        Oid::FLOAT8 => KeyKind::F64,
+        oid if is_oid_like(oid) => KeyKind::U32,
+        Oid::TEXT | Oid::VARCHAR | Oid::NAME | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT => KeyKind::Text,
+        Oid::BYTEA | Oid::TSVECTOR => KeyKind::Bytes,
+        // Their values compare by their bytes; queries and paths are not ordered in an index.
+        Oid::BIT | Oid::VARBIT | Oid::LTREE => KeyKind::Text,
+        oid if is_binary(oid) && !is_shape(oid) => KeyKind::Bytes,
+        Oid::MONEY | Oid::XID8 => KeyKind::I64,
+        Oid::UUID => KeyKind::Uuid,
+        Oid::NUMERIC => KeyKind::Numeric,
+        Oid::INTERVAL => KeyKind::Interval,
+        Oid::TIMETZ => KeyKind::TimeTz,
+        _ => return None,
+    })
+}
+
+/// The type of an array's elements, as declared.
+pub fn element_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<Oid> {
+    let registry = Registry::get();
+    match registry.type_by_oid(ty) {
+        Some(row) => (row.elem != Oid::NONE && row.category == 'A').then_some(row.elem),
+        None => catalog.user_array_element(ty),
+    }
+}
+
+/// A table's rows and index entries together.
+pub fn storage_of(table: &TableDescriptor) -> Span {
+    let mut lo = table_prefix(table.storage_id, 0);
+    // It ends with the index number 0, one byte.
+    lo.pop();
+    prefix_span(&lo)
+}
+
+/// What the keys of an index's entries begin with.
+pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u8> {
+    table_prefix(table.storage_id, index.number)
+}

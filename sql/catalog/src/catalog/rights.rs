@@ -1,0 +1,82 @@
+//! Definitions of the past with the rights of now: what has been taken from a role, it does not get back by reading an old snapshot.
+
+use super::{CatalogSnapshot, Column, Descriptor};
+use crate::Oid;
+use std::sync::Arc;
+
+/// The two catalogs that a catalog of the past was mixed from.
+#[derive(Debug)]
+pub struct PastCatalog {
+    /// With the roles and privileges of that moment.
+    pub then: Arc<CatalogSnapshot>,
+    now: CatalogSnapshot,
+}
+
+impl PastCatalog {
+    /// Whether a column has been dropped since, alone or with its relation, or its view has another query now.
+    pub(crate) fn is_removed(&self, relation: Oid, column: i16) -> bool {
+        match self.now.get(relation).map(|now| &**now) {
+            Some(Descriptor::Table(now)) => now.columns.iter().any(|it| it.number == column && it.dropped),
+            Some(Descriptor::View(now)) => {
+                self.then.view(relation).is_some_and(|then| then.query.text != now.query.text)
+            }
+            Some(_) => false,
+            None => true,
+        }
+    }
+}
+
+impl CatalogSnapshot {
+    /// These definitions with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
+    pub fn with_rights_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
+        if Arc::ptr_eq(&self.objects, &now.objects) {
+            return self;
+        }
+        let mut mixed = CatalogSnapshot::clone(&self);
+        for then in self.objects() {
+            match (&**then, now.get(then.oid())) {
+                (Descriptor::Role(role), _) => mixed.remove(role.oid),
+                (_, Some(current)) if Arc::ptr_eq(then, current) => {}
+                (_, current) => mixed.put(with_rights(then, current.map(|current| &**current))),
+            }
+        }
+        for role in now.objects().filter(|object| matches!(***object, Descriptor::Role(_))) {
+            mixed.put(Descriptor::clone(role));
+        }
+        mixed.local_version = super::overlay::next_version();
+        // A transaction in the past can export its snapshot.
+        let then = self.past.as_ref().map_or(&self, |past| &past.then).clone();
+        mixed.past = Some(Arc::new(PastCatalog { then, now: now.clone() }));
+        Arc::new(mixed)
+    }
+}
+
+fn with_rights(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
+    let (mut then, mut now) = (then.clone(), now.cloned());
+    if let Some(now) = &mut now {
+        then.owner_mut().into_iter().zip(now.owner_mut()).for_each(|(then, now)| *then = *now);
+        then.acl_mut().into_iter().zip(now.acl_mut()).for_each(|(then, now)| *then = now.take());
+    }
+    match (&mut then, now) {
+        (Descriptor::Table(then), Some(Descriptor::Table(now))) => {
+            take_lists(&mut then.columns, now.columns);
+            then.row_security = now.row_security;
+        }
+        (Descriptor::View(then), Some(Descriptor::View(now))) => take_lists(&mut then.columns, now.columns),
+        // Its owner has stopped lending rights to this body.
+        (Descriptor::Function(then), now) => {
+            then.for_owner &=
+                matches!(now, Some(Descriptor::Function(now)) if now.for_owner && now.body == then.body);
+        }
+        _ => {}
+    }
+    then
+}
+
+fn take_lists(then: &mut [Column], now: Vec<Column>) {
+    for current in now {
+        if let Some(column) = then.iter_mut().find(|column| column.number == current.number) {
+            column.acl = current.acl;
+        }
+    }
+}

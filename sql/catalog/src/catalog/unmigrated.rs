@@ -1,0 +1,38 @@
+//! Partitioned tables as version 0.1 stores them: all rows lie in the table's own storage, and its partitions are names
+//! for parts of them. Nobody uses such a table or changes its definition before `ddl::migrate` has been there.
+
+use super::{CatalogSnapshot, TableDescriptor};
+use crate::{Oid, Result, SqlError, SqlState};
+
+impl CatalogSnapshot {
+    /// Whether the table holds the rows of its partitions. These are migrated together: the first tells of all.
+    pub fn is_unmigrated(&self, table: &TableDescriptor) -> bool {
+        table.partitioned.is_some() && self.children(table.oid).next().and_then(holder).is_some()
+    }
+
+    /// All such tables, oldest first.
+    pub fn unmigrated(&self) -> Vec<&TableDescriptor> {
+        let parents = self.children.keys().filter_map(|oid| self.table(*oid));
+        let mut found: Vec<_> = parents.filter(|table| self.is_unmigrated(table)).collect();
+        found.sort_unstable_by_key(|table| table.oid);
+        found
+    }
+
+    /// 55000 for such a table and for its partitions.
+    pub fn refuse_unmigrated(&self, table: &TableDescriptor) -> Result<()> {
+        let whole = match holder(table) {
+            Some(whole) => self.table(whole),
+            None => Some(table).filter(|table| self.is_unmigrated(table)),
+        };
+        let Some(whole) = whole else { return Ok(()) };
+        let message = format!("partitioned table \"{}\" has not been migrated", whole.name);
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_detail("It is stored as an older version of the server has left it.")
+            .with_hint("The server's log tells what the migration waits for."))
+    }
+}
+
+/// The table that has the rows of a partition without any of its own.
+fn holder(table: &TableDescriptor) -> Option<Oid> {
+    table.partition.as_ref().filter(|partition| !partition.has_rows).map(|partition| partition.of)
+}

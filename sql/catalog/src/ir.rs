@@ -1,0 +1,817 @@
+//! The typed tree: what the binder makes of a statement, and all that planning and execution see.
+//!
+//! Close to PostgreSQL's analysed Query: a range table, expressions with types on every node, and
+//! function OIDs in place of names. Columns are named by (range-table index, column number), so no
+//! text name survives binding except for output.
+//!
+//! `walk` reads trees, `rewrite` changes them, `expand` replaces the columns of joins, `build` makes nodes;
+//! `leak`: what may be evaluated before row security; `properties`: which rewrites a tree allows.
+
+mod build;
+pub mod expand;
+mod leak;
+mod properties;
+pub mod rewrite;
+mod walk;
+
+pub use properties::{Properties, Rewrite};
+
+use crate::Oid;
+use crate::types::{Datum, TypeRef};
+use crate::words::{LockStrength, Privileges};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// The type of an array behind VARIADIC of a function over `"any"`: no other value has it. The call gets the
+/// array's elements.
+pub const SPREAD: Oid = Oid::ANYCOMPATIBLEARRAY;
+
+/// The functions of a call that replaces a part of an array, jsonb or hstore: what the catalog names for subscripts of the
+/// type.
+/// Arguments: the value, its new part, the element's type, which bounds each subscript has, the bounds.
+pub const ARRAY_STORE: Oid = Oid(6179);
+pub const JSONB_STORE: Oid = Oid(6098);
+pub const HSTORE_STORE: Oid = Oid(15373);
+
+/// `collation_key(value, collation)`, which sorts as the collation does, and the text of a key.
+pub const COLLATION_KEY: Oid = Oid(15030);
+pub const COLLATION_KEY_TEXT: Oid = Oid(15031);
+/// `row_collation_key(row, collations)`: the row with keys for its texts.
+pub const ROW_COLLATION_KEY: Oid = Oid(15039);
+
+/// Byte offset into the statement's text, for error positions.
+pub type Offset = Option<usize>;
+
+/// An entry of a query's range table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct FromIndex(pub u32);
+
+/// A column of a range-table entry: number from 1 (attnum for tables; position in the output for
+/// everything else), 0: the whole row; negative: system columns as PostgreSQL numbers them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ColumnRef {
+    /// 0: this query, 1: the query around it, …
+    pub levels_up: u16,
+    pub range: FromIndex,
+    pub column: i16,
+}
+
+/// A scalar expression with its type.
+#[derive(Clone, Debug)]
+pub struct Expr {
+    pub kind: ExprKind,
+    pub ty: TypeRef,
+    pub at: Offset,
+}
+
+#[derive(Clone, Debug)]
+pub enum ExprKind {
+    Const(Datum),
+    Column(ColumnRef),
+    /// `$n`, from 1.
+    Param(u16),
+    /// A function or operator by the OID of its `pg_proc` row; arguments already coerced. The
+    /// operator's OID is kept for display and index matching (`Oid::NONE` for a function call,
+    /// the cast's for a cast of the user).
+    Call {
+        function: Oid,
+        operator: Oid,
+        args: Vec<Expr>,
+    },
+    /// A call that returns a set, in a select list or FROM.
+    SetCall {
+        function: Oid,
+        args: Vec<Expr>,
+    },
+    Cast {
+        kind: CastKind,
+        arg: Box<Expr>,
+        explicit: bool,
+    },
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
+    Not(Box<Expr>),
+    IsNull {
+        arg: Box<Expr>,
+        negated: bool,
+    },
+    /// IS [NOT] TRUE / FALSE / UNKNOWN.
+    BoolTest {
+        arg: Box<Expr>,
+        test: BoolTest,
+    },
+    /// IS [NOT] DISTINCT FROM; `function` is the equality's.
+    Distinct {
+        function: Oid,
+        left: Box<Expr>,
+        right: Box<Expr>,
+        negated: bool,
+    },
+    /// `operand` is `None` for the searched form; arms hold conditions (already `operand = value`
+    /// comparisons over `CaseOperand` in the simple form).
+    Case {
+        operand: Option<Box<Expr>>,
+        arms: Vec<(Expr, Expr)>,
+        otherwise: Option<Box<Expr>>,
+    },
+    /// The operand of the innermost simple CASE.
+    CaseOperand,
+    Coalesce(Vec<Expr>),
+    /// NULLIF; `function` is the equality's.
+    NullIf {
+        function: Oid,
+        left: Box<Expr>,
+        right: Box<Expr>,
+    },
+    /// GREATEST / LEAST; `function` is the comparison `btree` support function's OID (`bt…cmp`).
+    MinMax {
+        greatest: bool,
+        function: Oid,
+        args: Vec<Expr>,
+    },
+    Array {
+        element: Oid,
+        items: Vec<Expr>,
+        nested: bool,
+    },
+    Row(Vec<Expr>),
+    /// Row comparison `(a, b) < (c, d)`: functions are the operators' per column.
+    RowCompare {
+        op: RowCompareOp,
+        functions: Vec<Oid>,
+        left: Vec<Expr>,
+        right: Vec<Expr>,
+    },
+    /// `left op ANY/ALL (array)`, also IN lists.
+    ArrayOp {
+        function: Oid,
+        operator: Oid,
+        all: bool,
+        left: Box<Expr>,
+        array: Box<Expr>,
+    },
+    Subscript {
+        arg: Box<Expr>,
+        subscripts: Vec<Subscript>,
+    },
+    /// `name => value` among the arguments of a call. Only in trees that are bound to be shown.
+    NamedArg {
+        name: String,
+        arg: Box<Expr>,
+    },
+    /// `(row).field`, field number from 1.
+    Field {
+        arg: Box<Expr>,
+        field: i16,
+    },
+    Subquery(Box<Subquery>),
+    Aggregate(Box<Aggregate>),
+    Window(Box<WindowCall>),
+    /// GROUPING(…) of grouping expressions.
+    Grouping(Vec<Expr>),
+    /// CURRENT_USER, CURRENT_TIMESTAMP, …
+    Session(SessionValue),
+    Collate {
+        arg: Box<Expr>,
+    },
+    /// DEFAULT as a value of INSERT or UPDATE.
+    Default,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BoolTest {
+    True,
+    NotTrue,
+    False,
+    NotFalse,
+    Unknown,
+    NotUnknown,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowCompareOp {
+    Eq,
+    Ne,
+    Lt,
+    Le,
+    Gt,
+    Ge,
+}
+
+/// How a cast is carried out (PostgreSQL's `castmethod`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CastKind {
+    /// By the function of that OID; a length-coercion function gets (value, typmod, explicit).
+    Function(Oid),
+    /// Same representation, nothing to do.
+    Relabel,
+    /// Output function of the source, input function of the target.
+    InOut,
+    /// Element by element, with the kind of the element's cast.
+    ArrayElements(ArrayElementCast),
+    /// Applies the target's modifier only: `varchar(3)`, `numeric(5,2)`, `timestamp(0)`.
+    Length,
+    /// The value has to meet the conditions of that domain; its type stays the base type.
+    Domain(Oid),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ArrayElementCast {
+    Function(Oid),
+    Relabel,
+    InOut,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionValue {
+    CurrentDate,
+    CurrentTime { typmod: i32 },
+    CurrentTimestamp { typmod: i32 },
+    LocalTime { typmod: i32 },
+    LocalTimestamp { typmod: i32 },
+    CurrentUser,
+    SessionUser,
+    CurrentCatalog,
+    CurrentSchema,
+}
+
+#[derive(Clone, Debug)]
+pub enum Subscript {
+    Index(Expr),
+    Slice { lower: Option<Expr>, upper: Option<Expr> },
+}
+
+#[derive(Clone, Debug)]
+pub struct Subquery {
+    pub id: SubqueryId,
+    pub kind: SubqueryKind,
+    pub query: Query,
+}
+
+/// Which subquery of a statement's text this is. Binding may copy an expression; the copies stand for
+/// one value, computed once per row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SubqueryId(u32);
+
+impl SubqueryId {
+    /// A number that no other subquery of this process has had for four billion of them.
+    pub fn next() -> SubqueryId {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        SubqueryId(NEXT.fetch_add(1, Ordering::Relaxed))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum SubqueryKind {
+    Scalar,
+    Exists,
+    /// `left op ANY/ALL (query)`; IN is `= ANY`. One function an output column; `op` tells how they
+    /// make one answer when there are several.
+    Quantified {
+        all: bool,
+        left: Vec<Expr>,
+        op: RowCompareOp,
+        functions: Vec<Oid>,
+        negated: bool,
+    },
+    Array,
+}
+
+#[derive(Clone, Debug)]
+pub struct Aggregate {
+    pub function: Oid,
+    pub args: Vec<Expr>,
+    pub distinct: bool,
+    pub order_by: Vec<SortKey>,
+    pub filter: Option<Expr>,
+    /// `count(*)`.
+    pub star: bool,
+    /// Direct arguments of an ordered-set aggregate.
+    pub direct: Vec<Expr>,
+}
+
+#[derive(Clone, Debug)]
+pub struct WindowCall {
+    pub function: Oid,
+    /// An aggregate used as a window function.
+    pub is_aggregate: bool,
+    pub args: Vec<Expr>,
+    pub filter: Option<Expr>,
+    pub star: bool,
+    /// Index into `Query::windows`.
+    pub window: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct WindowSpec {
+    pub partition_by: Vec<Expr>,
+    pub order_by: Vec<SortKey>,
+    pub frame: Frame,
+}
+
+#[derive(Clone, Debug)]
+pub struct Frame {
+    pub mode: FrameMode,
+    pub start: FrameBound,
+    pub end: FrameBound,
+    pub exclude: FrameExclude,
+    /// RANGE with an offset.
+    pub range: Option<Box<FrameRange>>,
+}
+
+/// The values between which the sort key of a frame's rows lies, each over the current row.
+#[derive(Clone, Debug)]
+pub struct FrameRange {
+    /// The sort key in the type of the limits.
+    pub key: Expr,
+    pub start: Option<Expr>,
+    pub end: Option<Expr>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameMode {
+    Rows,
+    Range,
+    Groups,
+}
+
+#[derive(Clone, Debug)]
+pub enum FrameBound {
+    UnboundedPreceding,
+    Preceding(Box<Expr>),
+    CurrentRow,
+    Following(Box<Expr>),
+    UnboundedFollowing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameExclude {
+    NoOthers,
+    CurrentRow,
+    Group,
+    Ties,
+}
+
+#[derive(Clone, Debug)]
+pub struct SortKey {
+    pub expr: Expr,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+/// An output column of a query.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub expr: Expr,
+    pub name: String,
+    /// Table OID and column number when it is a plain column (RowDescription shows them).
+    pub origin: Option<(Oid, i16)>,
+    /// Only there for ORDER BY, GROUP BY or DISTINCT ON; not part of the output.
+    pub junk: bool,
+}
+
+/// A bound SELECT (or VALUES, or set operation).
+#[derive(Clone, Debug, Default)]
+pub struct Query {
+    pub ranges: Vec<FromEntry>,
+    pub from: Vec<FromItem>,
+    pub filter: Option<Expr>,
+    pub targets: Vec<Target>,
+    /// GROUP BY expressions; grouping sets index into them. `aggregated` is set when the query
+    /// aggregates, also without GROUP BY.
+    pub group_by: Vec<Expr>,
+    pub grouping_sets: Option<Vec<Vec<u32>>>,
+    pub aggregated: bool,
+    pub having: Option<Expr>,
+    pub windows: Vec<WindowSpec>,
+    pub distinct: Distinct,
+    pub order_by: Vec<SortKey>,
+    pub limit: Option<Expr>,
+    pub with_ties: bool,
+    pub offset: Option<Expr>,
+    /// The body when this is a set operation; `ranges` then holds the two sides as subqueries.
+    pub set_op: Option<Box<SetOp>>,
+    /// WITH queries, in order.
+    pub ctes: Vec<Cte>,
+    pub locking: Vec<RowLock>,
+    /// The tables that were written with ONLY, for who shows the query.
+    pub only: Vec<FromIndex>,
+    /// TABLESAMPLE on tables of FROM.
+    pub samples: Vec<Sample>,
+    /// The view whose definition this is, or a subquery of: its relations are read with the view's rights.
+    pub view: Option<Arc<crate::catalog::Descriptor>>,
+    /// It stands for the call of a function: its relations are read with the rights of who runs the statement, inside of a
+    /// view too.
+    pub of_function: bool,
+    /// The rows that row security allows, or a view with `security_barrier`: no condition from outside may see others.
+    pub secured: bool,
+}
+
+/// A part of a table's rows, chosen by chance.
+#[derive(Clone, Debug)]
+pub struct Sample {
+    pub range: FromIndex,
+    pub percent: Expr,
+    /// REPEATABLE: the same seed chooses the same rows.
+    pub seed: Option<Expr>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub enum Distinct {
+    #[default]
+    No,
+    All,
+    On(Vec<Expr>),
+}
+
+#[derive(Clone, Debug)]
+pub struct SetOp {
+    pub kind: SetOpKind,
+    pub all: bool,
+    pub left: Query,
+    pub right: Query,
+    /// Common types of the output columns; the sides are already coerced to them.
+    pub types: Vec<TypeRef>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetOpKind {
+    Union,
+    Intersect,
+    Except,
+}
+
+#[derive(Clone, Debug)]
+pub struct Cte {
+    pub name: String,
+    pub body: CteBody,
+    pub recursive: bool,
+    /// Some(false): NOT MATERIALIZED.
+    pub materialized: Option<bool>,
+    pub columns: Vec<(String, TypeRef)>,
+    /// SEARCH and CYCLE. Only in trees that are bound to be shown: in others the body computes their columns.
+    pub traversal: Traversal,
+}
+
+/// The clauses that add columns to a recursive query. Columns are places in the query's own, from 0.
+#[derive(Clone, Debug, Default)]
+pub struct Traversal {
+    pub search: Option<SearchClause>,
+    pub cycle: Option<Box<CycleClause>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct SearchClause {
+    pub order: crate::parse::traversal::SearchOrder,
+    pub by: Vec<usize>,
+    pub sequence: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct CycleClause {
+    pub by: Vec<usize>,
+    pub mark: String,
+    /// The mark of a row that closes a cycle, and that of all others.
+    pub closed: Expr,
+    pub open: Expr,
+    pub path: String,
+}
+
+impl Traversal {
+    /// How many columns it adds.
+    pub fn width(&self) -> usize {
+        usize::from(self.search.is_some()) + 2 * usize::from(self.cycle.is_some())
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum CteBody {
+    Query(Box<Query>),
+    Modify(Box<Modify>),
+}
+
+/// The rows of one table that a query locks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowLock {
+    pub range: FromIndex,
+    pub strength: LockStrength,
+    pub wait: LockWait,
+}
+
+/// What to do about a row that somebody else holds; of several clauses the last one here counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockWait {
+    Block,
+    SkipLocked,
+    NoWait,
+}
+
+impl Query {
+    /// The table of which it is the rows that policies allow: its only range.
+    pub fn allowed_of(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
+        self.ranges.first().filter(|_| self.secured && self.view.is_none())?.kind.table()
+    }
+
+    /// How the query locks the rows of a range.
+    pub fn lock_on(&self, range: FromIndex) -> Option<&RowLock> {
+        self.locking.iter().find(|lock| lock.range == range)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct FromEntry {
+    pub kind: FromKind,
+    pub alias: String,
+    /// Names and types of the columns in order; the column number is the position from 1, except
+    /// for tables, where `numbers` says it.
+    pub columns: Vec<FromColumn>,
+}
+
+#[derive(Clone, Debug)]
+pub struct FromColumn {
+    pub name: String,
+    pub ty: TypeRef,
+    pub number: i16,
+}
+
+#[derive(Clone, Debug)]
+pub enum FromKind {
+    /// The rows that a table stores itself.
+    Table(Arc<crate::catalog::Descriptor>),
+    /// Those of a table and of all below it: its partitions, or the tables that inherit from it.
+    Family(Arc<crate::catalog::Descriptor>),
+    /// A virtual catalog table (pg_catalog, information_schema), by OID.
+    Virtual(Oid),
+    Subquery {
+        query: Box<Query>,
+        lateral: bool,
+    },
+    Values(Vec<Vec<Expr>>),
+    /// Functions side by side; `ordinality` numbers the rows in a last column.
+    Functions {
+        calls: Vec<TableFunction>,
+        ordinality: bool,
+    },
+    /// `levels_up` queries out, index into its `ctes`.
+    Cte {
+        levels_up: u16,
+        index: u32,
+    },
+    /// The working table of the recursive CTE around it.
+    WorkTable {
+        levels_up: u16,
+        index: u32,
+    },
+    /// The merged columns of a join with an alias or USING.
+    Join {
+        merged: Vec<Expr>,
+    },
+    /// Rows that the executor hands over when the query runs: results of data-modifying CTEs, a
+    /// changed row.
+    Given(GivenSlot),
+}
+
+impl FromKind {
+    /// The table that is named, with or without those below it.
+    pub fn table(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
+        match self {
+            FromKind::Table(table) | FromKind::Family(table) => Some(table),
+            _ => None,
+        }
+    }
+}
+
+/// A function in FROM.
+#[derive(Clone, Debug)]
+pub struct TableFunction {
+    pub call: Expr,
+    /// What it gives: its value, or the fields of its value when `spread`.
+    pub columns: Vec<(String, TypeRef)>,
+    pub spread: bool,
+}
+
+/// Names rows handed over at run time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum GivenSlot {
+    /// The result of the WITH query of that index.
+    With(u32),
+    /// Rows of a modification's target.
+    Target,
+}
+
+/// The storage key of a table's row, as bytes: a column for plans that change rows, no text names it.
+pub const ROW_KEY: i16 = -100;
+/// The numbers of system columns.
+pub const CTID: i16 = -1;
+pub const XMIN: i16 = -2;
+pub const XMAX: i16 = -4;
+pub const TABLE_OID: i16 = -6;
+
+#[derive(Clone, Debug)]
+pub enum FromItem {
+    Range(FromIndex),
+    Join {
+        kind: JoinKind,
+        left: Box<FromItem>,
+        right: Box<FromItem>,
+        on: Option<Expr>,
+        /// The join's own range entry when its columns are merged (USING, NATURAL) or aliased.
+        range: Option<FromIndex>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+    Cross,
+}
+
+/// INSERT, UPDATE, DELETE or MERGE. The target table is range 0 of `query`.
+#[derive(Clone, Debug)]
+pub struct Modify {
+    /// A table, or a view whose triggers run in place of the changes.
+    pub table: Arc<crate::catalog::Descriptor>,
+    pub kind: ModifyKind,
+    /// UPDATE/DELETE/MERGE: FROM/USING and WHERE over the target (range 0) and the rest; `targets` empty.
+    /// INSERT: unused ranges but for RETURNING and ON CONFLICT (range 0 target, range 1 `excluded`).
+    pub query: Query,
+    /// RETURNING over range 0.
+    pub returning: Vec<Target>,
+    /// What policies and the check options of views ask of rows.
+    pub row_checks: Vec<RowCheck>,
+    /// Where views or policies have added to the statement: what is asked of the relation that it names, then of each
+    /// beneath that. Empty: the statement tells.
+    pub uses: Vec<TargetUse>,
+    /// WHERE CURRENT OF: the row of that cursor, if it meets what else the query's condition asks.
+    pub current_of: Option<String>,
+}
+
+/// The privileges that a role needs on a relation whose rows are changed, and the columns that they are for.
+#[derive(Clone, Debug)]
+pub struct TargetUse {
+    pub relation: Arc<crate::catalog::Descriptor>,
+    pub role: Oid,
+    pub privileges: Privileges,
+    pub read: BTreeSet<i16>,
+    pub inserted: BTreeSet<i16>,
+    pub updated: BTreeSet<i16>,
+}
+
+/// A condition over range 0 that a row has to meet.
+#[derive(Clone, Debug)]
+pub struct RowCheck {
+    pub row: CheckedRow,
+    /// The view, or the restrictive policy; `None`: the permissive ones together.
+    pub name: Option<String>,
+    pub condition: Expr,
+}
+
+/// Which row a check looks at. The last is for views, the others are for policies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckedRow {
+    /// A row that is about to be inserted.
+    Inserted,
+    /// What an update is about to make of a row.
+    Updated,
+    /// The row that ON CONFLICT is about to update, as it is.
+    Conflicting,
+    /// The row that MERGE is about to update, as it is.
+    MatchedToUpdate,
+    MatchedToDelete,
+    /// A row that has been inserted or updated.
+    Written,
+}
+
+#[derive(Clone, Debug)]
+pub enum ModifyKind {
+    Insert {
+        /// Column numbers given, in order of the source's columns.
+        columns: Vec<i16>,
+        source: InsertSource,
+        on_conflict: Option<OnConflict>,
+        overriding: Option<Overriding>,
+    },
+    /// Column number and value, in terms of the target's row and FROM.
+    Update {
+        set: Vec<(i16, Expr)>,
+    },
+    Delete,
+    /// The first clause that fits a row of the source, joined to the target, is carried out.
+    Merge(Vec<MergeClause>),
+}
+
+/// WHEN [NOT] MATCHED [AND condition] THEN …
+#[derive(Clone, Debug)]
+pub struct MergeClause {
+    pub matched: bool,
+    pub condition: Option<Expr>,
+    pub action: MergeAction,
+}
+
+#[derive(Clone, Debug)]
+pub enum MergeAction {
+    Nothing,
+    Delete,
+    Update {
+        set: Vec<(i16, Expr)>,
+    },
+    /// One value per column.
+    Insert {
+        columns: Vec<i16>,
+        values: Vec<Expr>,
+        overriding: Option<Overriding>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overriding {
+    System,
+    User,
+}
+
+#[derive(Clone, Debug)]
+pub enum InsertSource {
+    DefaultValues,
+    /// Rows of expressions, coerced to the columns' types.
+    Values(Vec<Vec<Expr>>),
+    /// Output columns coerced to the columns' types.
+    Query(Box<Query>),
+}
+
+#[derive(Clone, Debug)]
+pub struct OnConflict {
+    /// Arbiter index; `None`: any unique index (DO NOTHING only).
+    pub arbiter: Option<Oid>,
+    pub action: ConflictAction,
+}
+
+#[derive(Clone, Debug)]
+pub enum ConflictAction {
+    Nothing,
+    Update { set: Vec<(i16, Expr)>, filter: Option<Expr> },
+}
+
+/// A bound statement of the part that needs binding.
+#[derive(Clone, Debug)]
+pub enum Bound {
+    Query(Query),
+    Modify(Modify),
+}
+
+impl SortKey {
+    /// The value that is sorted, where `expr` is its collation key.
+    pub fn value(&self) -> &Expr {
+        match &self.expr.kind {
+            ExprKind::Call { function: COLLATION_KEY | ROW_COLLATION_KEY, args, .. } => &args[0],
+            _ => &self.expr,
+        }
+    }
+
+    /// As `value`, to replace it.
+    pub fn value_mut(&mut self) -> &mut Expr {
+        match self.expr {
+            Expr {
+                kind: ExprKind::Call { function: COLLATION_KEY | ROW_COLLATION_KEY, ref mut args, .. },
+                ..
+            } => &mut args[0],
+            ref mut value => value,
+        }
+    }
+
+    /// The collation whose key `expr` is.
+    pub fn collation(&self) -> Option<Oid> {
+        let ExprKind::Call { function: COLLATION_KEY, args, .. } = &self.expr.kind else { return None };
+        match args[1].kind {
+            ExprKind::Const(Datum::Oid(collation)) => Some(collation),
+            _ => None,
+        }
+    }
+}
+
+impl Expr {
+    pub fn new(kind: ExprKind, ty: TypeRef) -> Expr {
+        Expr { kind, ty, at: None }
+    }
+
+    pub fn constant(value: Datum, ty: TypeRef) -> Expr {
+        Expr::new(ExprKind::Const(value), ty)
+    }
+
+    pub fn with_at(mut self, at: Offset) -> Expr {
+        self.at = at;
+        self
+    }
+}
+
+/// A column of a result, as RowDescription shows it.
+#[derive(Clone, Debug)]
+pub struct OutputColumn {
+    pub name: String,
+    pub ty: TypeRef,
+    /// Table OID and column number of a plain column.
+    pub origin: Option<(Oid, i16)>,
+}

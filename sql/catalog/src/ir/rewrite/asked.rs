@@ -1,0 +1,114 @@
+//! Subqueries of an expression, with the conditions under which it asks for their values.
+//!
+//! `CASE WHEN a THEN (SELECT …) END` asks for rows with `a` only: for others the subquery may be slow, or fail.
+
+use super::{any, children, set_case_operand};
+use crate::Oid;
+use crate::ir::{BoolTest, Expr, ExprKind, Subquery};
+use crate::types::TypeRef;
+
+/// A subquery that was taken out of an expression.
+pub struct Asked {
+    pub subquery: Subquery,
+    pub ty: TypeRef,
+    /// Its value is needed only where this is true.
+    pub guard: Option<Expr>,
+}
+
+/// Takes the subquery that is asked for first and stands in no other one; DEFAULT, which no scalar expression holds,
+/// marks its place. The guard is a copy of conditions in `e`, which has to allow `Rewrite::Move`.
+pub fn take_subquery(e: &mut Expr) -> Option<Asked> {
+    let mut conditions = vec![];
+    let (subquery, ty) = take(e, &mut conditions)?;
+    let guard = match conditions.len() {
+        0 | 1 => conditions.pop(),
+        _ => Some(Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL))),
+    };
+    Some(Asked { subquery, ty, guard })
+}
+
+fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+    let known = conditions.len();
+    let found = match &mut e.kind {
+        ExprKind::Subquery(_) => {
+            let place = Expr { kind: ExprKind::Default, ty: e.ty, at: e.at };
+            match std::mem::replace(e, place) {
+                Expr { kind: ExprKind::Subquery(subquery), ty, .. } => return Some((*subquery, ty)),
+                _ => None,
+            }
+        }
+        ExprKind::Case { operand, arms, otherwise } => {
+            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, conditions)) {
+                return Some(found);
+            }
+            let mut found = None;
+            for (condition, value) in arms {
+                found = take(condition, conditions).or_else(|| {
+                    let before = conditions.len();
+                    let condition = &mut condition.clone();
+                    if let Some(operand) = operand {
+                        set_case_operand(condition, operand).ok()?;
+                    }
+                    ask(condition, BoolTest::True, conditions);
+                    let found = take(value, conditions);
+                    if found.is_none() {
+                        conditions.truncate(before);
+                        ask(condition, BoolTest::NotTrue, conditions);
+                    }
+                    found
+                });
+                if found.is_some() {
+                    break;
+                }
+            }
+            found.or_else(|| otherwise.as_mut().and_then(|value| take(value, conditions)))
+        }
+        ExprKind::Coalesce(items) => items.iter_mut().find_map(|item| {
+            let found = take(item, conditions);
+            if found.is_none() {
+                let is_null = ExprKind::IsNull { arg: Box::new(item.clone()), negated: false };
+                ask(&Expr::new(is_null, TypeRef::of(Oid::BOOL)), BoolTest::True, conditions);
+            }
+            found
+        }),
+        ExprKind::And(items) => in_turn(items, BoolTest::NotFalse, conditions),
+        ExprKind::Or(items) => in_turn(items, BoolTest::NotTrue, conditions),
+        _ => {
+            let mut found = None;
+            // The walk cannot fail: the closure does not.
+            let _ = children(e, &mut |child| {
+                if found.is_none() {
+                    found = take(child, conditions);
+                }
+                Ok(())
+            });
+            found
+        }
+    };
+    if found.is_none() {
+        conditions.truncate(known);
+    }
+    found
+}
+
+/// Items of which each is asked for while the ones before it have not decided.
+fn in_turn(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+    for item in items {
+        if let Some(found) = take(item, conditions) {
+            return Some(found);
+        }
+        ask(item, goes_on, conditions);
+    }
+    None
+}
+
+fn ask(condition: &Expr, test: BoolTest, conditions: &mut Vec<Expr>) {
+    // These mean something in their place only.
+    let tells = !any(condition, &|e| {
+        matches!(e.kind, ExprKind::CaseOperand | ExprKind::SetCall { .. } | ExprKind::Default)
+    });
+    if tells {
+        let kind = ExprKind::BoolTest { arg: Box::new(condition.clone()), test };
+        conditions.push(Expr::new(kind, TypeRef::of(Oid::BOOL)));
+    }
+}

@@ -1,0 +1,42 @@
+//! What a higher layer has computed from the data of a lower one, kept with that data. The keeper need not know its type.
+
+use crate::Result;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::any::{Any, TypeId};
+use std::hash::Hash;
+use std::sync::Arc;
+
+/// Values by their type and a key.
+#[derive(Debug, Default)]
+pub struct Memo<K>(Mutex<FxHashMap<(TypeId, K), Arc<dyn Any + Send + Sync>>>);
+
+impl<K: Copy + Eq + Hash> Memo<K> {
+    pub fn get<T: Any + Send + Sync>(&self, key: K) -> Option<Arc<T>> {
+        self.0.lock().get(&(TypeId::of::<T>(), key))?.clone().downcast().ok()
+    }
+
+    pub fn put<T: Any + Send + Sync>(&self, key: K, value: Arc<T>) {
+        self.0.lock().insert((TypeId::of::<T>(), key), value);
+    }
+
+    /// The kept value, or a new one. No lock is held while `make` runs, so it may ask for others.
+    pub fn get_or_make<T: Any + Send + Sync>(
+        &self,
+        key: K,
+        make: impl FnOnce() -> Result<Arc<T>>,
+    ) -> Result<Arc<T>> {
+        match self.get(key) {
+            Some(kept) => Ok(kept),
+            None => make().inspect(|made| self.put(key, made.clone())),
+        }
+    }
+
+    /// Forgets everything once there are `most` values.
+    pub fn clear_at(&self, most: usize) {
+        let mut all = self.0.lock();
+        if all.len() >= most {
+            all.clear();
+        }
+    }
+}

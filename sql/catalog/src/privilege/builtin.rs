@@ -1,0 +1,57 @@
+//! Who may read the system catalogs, and use what extensions bring.
+
+use crate::Oid;
+use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
+use crate::catalog::{AclItem, Descriptor, VirtualTable};
+use crate::words::{ObjectKind, Privileges};
+use std::sync::OnceLock;
+
+/// Catalogs that only superusers may read.
+pub fn is_secret(table: &VirtualTable) -> bool {
+    table.schema != INFORMATION_SCHEMA
+        && matches!(
+            table.name,
+            "pg_authid"
+                | "pg_shadow"
+                | "pg_largeobject"
+                | "pg_statistic"
+                | "pg_statistic_ext_data"
+                | "pg_user_mapping"
+                | "pg_subscription"
+                | "pg_hba_file_rules"
+                | "pg_ident_file_mappings"
+                | "pg_file_settings"
+                | "pg_config"
+                | "pg_backend_memory_contexts"
+                | "pg_shmem_allocations"
+                | "pg_replication_origin_status"
+        )
+}
+
+/// The privilege list of a catalog: everybody may read most of them.
+pub fn builtin_acl(table: &VirtualTable) -> &'static [AclItem] {
+    static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
+    let items = ITEMS.get_or_init(|| {
+        let grantor = Oid::BOOTSTRAP_ROLE;
+        let own =
+            AclItem { grantee: grantor, grantor, privileges: ObjectKind::Table.all(), ..AclItem::default() };
+        [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
+    });
+    if is_secret(table) { &items[..1] } else { items }
+}
+
+/// The list that a part of an extension begins with, if it has one. Everybody may read a view; a function with its owner's
+/// rights has to be granted.
+pub fn extension_acl(object: &Descriptor) -> Option<Vec<AclItem>> {
+    let grantor = Oid::BOOTSTRAP_ROLE;
+    let item = |grantee, privileges| AclItem { grantee, grantor, privileges, ..AclItem::default() };
+    match object {
+        Descriptor::View(view) if view.extension.is_some() => {
+            Some(vec![item(grantor, ObjectKind::Table.all()), item(Oid::NONE, Privileges::SELECT)])
+        }
+        Descriptor::Function(function) if function.extension.is_some() && function.for_owner => {
+            Some(vec![item(grantor, Privileges::EXECUTE)])
+        }
+        _ => None,
+    }
+}

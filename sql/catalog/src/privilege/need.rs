@@ -1,0 +1,500 @@
+//! What a bound statement needs of the relations that it names, as PostgreSQL's executor asks it at
+//! its start: privileges on whole tables, or on every column that is read or written.
+//!
+//! What stands inside a view is asked of the view's owner, unless it is a `security_invoker`; the view itself of whoever
+//! reads it.
+
+use super::Object;
+use super::builtin::builtin_acl;
+use super::member::is_superuser;
+use super::object::{denied, denied_relation};
+use crate::catalog::{
+    CatalogSnapshot, Column, Descriptor, VirtualTable, functions_kept, virtual_table_by_oid,
+};
+use crate::ir::{
+    Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry, FromIndex,
+    FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query, TargetUse,
+};
+use crate::registry::{ProcRow, Registry};
+use crate::words::{ObjectKind, Privileges};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The column number of a whole row.
+const WHOLE_ROW: i16 = 0;
+
+/// 42501 when `role` may not run the statement.
+pub fn check<'q>(catalog: &'q CatalogSnapshot, role: Oid, statement: &'q Bound) -> Result<()> {
+    let mut needs = Needs::new(catalog, role);
+    match statement {
+        Bound::Query(query) => needs.query(query),
+        Bound::Modify(modify) => needs.modify(modify),
+    }
+    needs.check()
+}
+
+/// As `check`, for a query that fills a table.
+pub fn check_query(catalog: &CatalogSnapshot, role: Oid, query: &Query) -> Result<()> {
+    let mut needs = Needs::new(catalog, role);
+    needs.query(query);
+    needs.check()
+}
+
+/// What a modification, as it was written, asks of its target.
+pub fn target_use(catalog: &CatalogSnapshot, role: Oid, modify: &Modify) -> TargetUse {
+    let mut needs = Needs { enters_views: false, ..Needs::new(catalog, role) };
+    needs.modify(modify);
+    let Need { privileges, read, inserted, updated, .. } = needs.list.swap_remove(0);
+    TargetUse { relation: modify.table.clone(), role, privileges, read, inserted, updated }
+}
+
+/// The relations that a view's definition names, with the columns that it reads of each.
+pub fn relations_read(catalog: &CatalogSnapshot, query: &Query) -> Vec<(Oid, Vec<i16>)> {
+    let mut needs = Needs { enters_views: false, ..Needs::new(catalog, Oid::NONE) };
+    needs.query(query);
+    let relation = |need: &Need| match &need.relation {
+        Relation::Own(descriptor) => descriptor.oid(),
+        Relation::Builtin(table) => table.oid,
+    };
+    needs.list.iter().map(|need| (relation(need), need.read.iter().copied().collect())).collect()
+}
+
+enum Relation {
+    Own(Arc<Descriptor>),
+    Builtin(&'static VirtualTable),
+}
+
+/// One relation of the statement. Of the three kinds that columns can have, the columns are kept.
+struct Need {
+    relation: Relation,
+    role: Oid,
+    privileges: Privileges,
+    read: BTreeSet<i16>,
+    inserted: BTreeSet<i16>,
+    updated: BTreeSet<i16>,
+}
+
+/// A query around the place in hand: its ranges, and which need each of them stands for.
+struct Level<'q> {
+    ranges: &'q [FromEntry],
+    needs: Vec<Option<usize>>,
+    ctes: &'q [Cte],
+    /// WITH queries that something reads: the others never run.
+    read: Vec<u32>,
+}
+
+struct Needs<'q> {
+    catalog: &'q CatalogSnapshot,
+    /// Who runs the statement: functions are called in that name, in views too.
+    caller: Oid,
+    /// Whose relations are looked at: inside of a view its owner's.
+    role: Oid,
+    enters_views: bool,
+    list: Vec<Need>,
+    levels: Vec<Level<'q>>,
+    /// Functions that not everybody may call.
+    functions: BTreeSet<Oid>,
+}
+
+impl<'q> Needs<'q> {
+    fn new(catalog: &'q CatalogSnapshot, role: Oid) -> Needs<'q> {
+        Needs {
+            catalog,
+            caller: role,
+            role,
+            enters_views: true,
+            list: vec![],
+            levels: vec![],
+            functions: BTreeSet::new(),
+        }
+    }
+
+    fn check(&self) -> Result<()> {
+        self.list.iter().try_for_each(|need| need.check(self.catalog))?;
+        self.check_functions()
+    }
+
+    fn add(&mut self, relation: Relation, privileges: Privileges) -> usize {
+        let none = BTreeSet::new;
+        let need =
+            Need { relation, role: self.role, privileges, read: none(), inserted: none(), updated: none() };
+        self.list.push(need);
+        self.list.len() - 1
+    }
+
+    /// Opens a level whose relations need `privileges`; `target` is the need of range 0 when that is
+    /// the table to change.
+    fn enter(&mut self, query: &'q Query, privileges: Privileges, target: Option<usize>) {
+        let (ranges, ctes) = (&query.ranges[..], &query.ctes[..]);
+        let mut needs = vec![];
+        for (at, range) in ranges.iter().enumerate() {
+            let need = match &range.kind {
+                _ if at == 0 && target.is_some() => target,
+                // What an INSERT has beside its target is `excluded`: it is the same relation, read when named.
+                _ if privileges == Privileges::NONE => target,
+                FromKind::Table(table) | FromKind::Family(table) => {
+                    Some(self.add(Relation::Own(table.clone()), privileges))
+                }
+                FromKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
+                    Some(table) => Some(self.add(Relation::Builtin(table), privileges)),
+                    None => {
+                        self.catalog.get(*oid).cloned().map(|own| self.add(Relation::Own(own), privileges))
+                    }
+                },
+                FromKind::Subquery { query, .. } => {
+                    let relation = query.view.as_ref().or(query.allowed_of());
+                    relation.map(|relation| self.add(Relation::Own(relation.clone()), privileges))
+                }
+                _ => None,
+            };
+            needs.push(need);
+        }
+        self.levels.push(Level { ranges, needs, ctes, read: vec![] });
+    }
+
+    /// A WITH query, when it is first read; `levels_up` queries out.
+    fn cte(&mut self, levels_up: u16, index: u32) {
+        let Some(at) = (self.levels.len() - 1).checked_sub(usize::from(levels_up)) else { return };
+        let level = &mut self.levels[at];
+        let Some(cte) = level.ctes.get(index as usize).filter(|_| !level.read.contains(&index)) else {
+            return;
+        };
+        level.read.push(index);
+        let inner = self.levels.split_off(at + 1);
+        if let CteBody::Query(body) = &cte.body {
+            self.query(body);
+        }
+        self.levels.extend(inner);
+    }
+
+    fn query(&mut self, query: &'q Query) {
+        let outer = self.role;
+        if let Some(Descriptor::View(view)) = query.view.as_deref() {
+            if !self.enters_views {
+                return;
+            }
+            self.role = view.acts_as(self.caller);
+        } else if query.of_function {
+            self.role = self.caller;
+        }
+        // What policies read of their table needs no privilege; the query around them has asked for what it reads.
+        let privileges = if query.allowed_of().is_some() { Privileges::NONE } else { Privileges::SELECT };
+        self.enter(query, privileges, None);
+        for lock in &query.locking {
+            self.locked(lock.range);
+        }
+        self.body(query);
+        self.levels.pop();
+        self.role = outer;
+    }
+
+    /// FOR UPDATE and its relatives need UPDATE beside SELECT.
+    fn locked(&mut self, range: FromIndex) {
+        let need = self.levels.last().and_then(|level| *level.needs.get(range.0 as usize)?);
+        if let Some(need) = need {
+            self.list[need].privileges = self.list[need].privileges.with(Privileges::UPDATE);
+        }
+    }
+
+    /// Everything of a query whose level is open.
+    fn body(&mut self, query: &'q Query) {
+        for range in &query.ranges {
+            match &range.kind {
+                FromKind::Subquery { query, .. } => self.query(query),
+                FromKind::Values(rows) => self.exprs(rows.iter().flatten()),
+                FromKind::Functions { calls, .. } => self.exprs(calls.iter().map(|function| &function.call)),
+                FromKind::Cte { levels_up, index } => self.cte(*levels_up, *index),
+                _ => {}
+            }
+        }
+        for cte in &query.ctes {
+            if let CteBody::Modify(body) = &cte.body {
+                self.modify(body);
+            }
+        }
+        if let Some(set_op) = &query.set_op {
+            self.query(&set_op.left);
+            self.query(&set_op.right);
+        }
+        query.from.iter().for_each(|item| self.from_item(item));
+        for window in &query.windows {
+            self.exprs(window.partition_by.iter().chain(window.order_by.iter().map(|key| &key.expr)));
+            for bound in [&window.frame.start, &window.frame.end] {
+                if let FrameBound::Preceding(e) | FrameBound::Following(e) = bound {
+                    self.expr(e);
+                }
+            }
+        }
+        if let Distinct::On(keys) = &query.distinct {
+            self.exprs(keys);
+        }
+        self.exprs(query.targets.iter().map(|target| &target.expr));
+        self.exprs(query.order_by.iter().map(|key| &key.expr));
+        self.exprs(query.group_by.iter().chain(&query.filter).chain(&query.having));
+        self.exprs(query.limit.iter().chain(&query.offset));
+        self.exprs(
+            query.samples.iter().flat_map(|sample| std::iter::once(&sample.percent).chain(&sample.seed)),
+        );
+    }
+
+    fn from_item(&mut self, item: &'q FromItem) {
+        if let FromItem::Join { left, right, on, .. } = item {
+            self.from_item(left);
+            self.from_item(right);
+            self.exprs(on);
+        }
+    }
+
+    fn modify(&mut self, modify: &'q Modify) {
+        let privilege = match &modify.kind {
+            ModifyKind::Insert { .. } => Privileges::INSERT,
+            ModifyKind::Update { .. } => Privileges::UPDATE,
+            ModifyKind::Delete => Privileges::DELETE,
+            ModifyKind::Merge(_) => Privileges::NONE,
+        };
+        let target = self.add(Relation::Own(modify.table.clone()), privilege);
+        let others = if privilege == Privileges::INSERT { Privileges::NONE } else { Privileges::SELECT };
+        self.enter(&modify.query, others, Some(target));
+        if !matches!(modify.kind, ModifyKind::Delete) {
+            self.entries(modify.table.oid());
+        }
+        match &modify.kind {
+            ModifyKind::Insert { columns, source, on_conflict, .. } => {
+                self.list[target].inserted.extend(columns);
+                match source {
+                    InsertSource::DefaultValues => {}
+                    InsertSource::Values(rows) => self.exprs(rows.iter().flatten()),
+                    InsertSource::Query(query) => self.query(query),
+                }
+                let arbiter = on_conflict.as_ref().and_then(|c| self.catalog.index(c.arbiter?));
+                for key in arbiter.into_iter().flat_map(|index| &index.columns) {
+                    self.list[target].privileges = self.list[target].privileges.with(Privileges::SELECT);
+                    self.list[target].read.insert(key.column);
+                }
+                if let Some(ConflictAction::Update { set, filter }) = on_conflict.as_ref().map(|c| &c.action)
+                {
+                    self.list[target].privileges = self.list[target].privileges.with(Privileges::UPDATE);
+                    self.assigned(target, set);
+                    self.exprs(filter);
+                }
+            }
+            ModifyKind::Update { set } => self.assigned(target, set),
+            ModifyKind::Delete => {}
+            ModifyKind::Merge(clauses) => clauses.iter().for_each(|clause| self.merge(target, clause)),
+        }
+        self.body(&modify.query);
+        self.exprs(modify.returning.iter().map(|t| &t.expr));
+        self.exprs(modify.row_checks.iter().map(|check| &check.condition));
+        self.levels.pop();
+        if let Some((named, beneath)) = modify.uses.split_first() {
+            self.list[target] = Need::of(named);
+            self.list.extend(beneath.iter().map(Need::of));
+        }
+    }
+
+    /// New entries of indexes call the functions in them.
+    fn entries(&mut self, table: Oid) {
+        for index in self.catalog.indexes_of(table) {
+            let texts =
+                index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
+            self.functions.extend(texts.flat_map(|text| functions_kept(text)));
+        }
+    }
+
+    /// Each action of a MERGE needs its own privilege.
+    fn merge(&mut self, target: usize, clause: &'q MergeClause) {
+        self.exprs(&clause.condition);
+        let privilege = match &clause.action {
+            MergeAction::Nothing => Privileges::SELECT,
+            MergeAction::Delete => Privileges::DELETE,
+            MergeAction::Update { set } => {
+                self.assigned(target, set);
+                Privileges::UPDATE
+            }
+            MergeAction::Insert { columns, values, .. } => {
+                self.list[target].inserted.extend(columns);
+                self.exprs(values);
+                Privileges::INSERT
+            }
+        };
+        self.list[target].privileges = self.list[target].privileges.with(privilege);
+    }
+
+    fn assigned(&mut self, target: usize, set: &'q [(i16, Expr)]) {
+        self.list[target].updated.extend(set.iter().map(|(column, _)| *column));
+        self.exprs(set.iter().map(|(_, value)| value));
+    }
+
+    fn exprs(&mut self, exprs: impl IntoIterator<Item = &'q Expr>) {
+        exprs.into_iter().for_each(|e| self.expr(e));
+    }
+
+    fn expr(&mut self, e: &'q Expr) {
+        if let Some(innermost) = self.levels.len().checked_sub(1) {
+            self.expr_at(e, innermost);
+        }
+    }
+
+    /// An expression whose own query is that of `level`.
+    fn expr_at(&mut self, e: &'q Expr, level: usize) {
+        match &e.kind {
+            ExprKind::Column(c) => {
+                let of = level.checked_sub(usize::from(c.levels_up));
+                of.into_iter().for_each(|level| self.column(level, c.range, c.column));
+            }
+            ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => self.function(*function),
+            ExprKind::Aggregate(call) => self.function(call.function),
+            ExprKind::Window(call) => self.function(call.function),
+            ExprKind::Subquery(subquery) => self.query(&subquery.query),
+            _ => {}
+        }
+        e.for_each_child(&mut |child| self.expr_at(child, level));
+    }
+
+    fn column(&mut self, level: usize, range: FromIndex, column: i16) {
+        let at = range.0 as usize;
+        let Some(Level { ranges, needs, .. }) = self.levels.get(level) else { return };
+        if let Some(need) = needs.get(at).copied().flatten() {
+            let need = &mut self.list[need];
+            need.privileges = need.privileges.with(Privileges::SELECT);
+            need.read
+                .insert(ranges.get(at).and_then(|range| allowed_column(range, column)).unwrap_or(column));
+        } else if let Some(FromKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
+            let read = (1..).zip(merged).filter(|(number, _)| column == WHOLE_ROW || column == *number);
+            read.for_each(|(_, e)| self.expr_at(e, level));
+        }
+    }
+
+    fn function(&mut self, function: Oid) {
+        let is_open = || Registry::get().proc(function).is_some_and(|row| row.acl.is_none());
+        if function >= Oid::FIRST_USER || !is_open() {
+            self.functions.insert(function);
+        }
+    }
+
+    fn check_functions(&self) -> Result<()> {
+        self.functions.iter().try_for_each(|function| require_execute(self.catalog, self.caller, *function))
+    }
+}
+
+/// The number in its table of a column of the rows that policies allow.
+fn allowed_column(range: &FromEntry, column: i16) -> Option<i16> {
+    let FromKind::Subquery { query, .. } = &range.kind else { return None };
+    query.allowed_of()?;
+    match &query.targets.get(usize::try_from(column - 1).ok()?)?.expr.kind {
+        ExprKind::Column(own) => Some(own.column),
+        _ => None,
+    }
+}
+
+/// 42501 unless a role may call a function. Those of PostgreSQL's with a privilege list are open to whom it names.
+pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> Result<()> {
+    if let Some(function) = catalog.function(function) {
+        let granted = Object::function(function).require(catalog, role, Privileges::EXECUTE, &function.name);
+        let Some(aggregate) = &function.aggregate else { return granted };
+        let message = || format!("permission denied for aggregate {}", function.name);
+        granted.map_err(|denied| SqlError::new(denied.code(), message()))?;
+        return aggregate.functions().try_for_each(|part| require_execute(catalog, function.owner, part));
+    }
+    let Some(ProcRow { name, acl: Some(acl), .. }) = Registry::get().proc(function) else { return Ok(()) };
+    let named = acl.trim_matches(['{', '}']).split(',');
+    let mut grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
+    let may =
+        |name: &str| catalog.role(name).is_some_and(|r| super::member::has_rights_of(catalog, role, r.oid));
+    if is_superuser(catalog, role) || grantees.any(may) {
+        Ok(())
+    } else {
+        Err(denied(ObjectKind::Function, name))
+    }
+}
+
+impl Need {
+    fn of(used: &TargetUse) -> Need {
+        let TargetUse { relation, role, privileges, read, inserted, updated } = used.clone();
+        Need { relation: Relation::Own(relation), role, privileges, read, inserted, updated }
+    }
+
+    fn check(&self, catalog: &CatalogSnapshot) -> Result<()> {
+        let descriptor = match &self.relation {
+            Relation::Builtin(table) => return self.check_builtin(catalog, table),
+            Relation::Own(descriptor) => descriptor,
+        };
+        let Some(object) = Object::of(descriptor) else { return Ok(()) };
+        let is_read = |column| self.read.contains(&column) || self.read.contains(&WHOLE_ROW);
+        if super::past::hides_column(catalog, self.role, descriptor.oid(), is_read) {
+            return Err(denied_relation(descriptor).with_detail("The query reads a column that has been dropped or redefined, and the role could not read it at that time."));
+        }
+        let missing = self.privileges.without(object.rights(catalog, self.role).held);
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let no_columns = vec![];
+        let columns = match &**descriptor {
+            Descriptor::Table(table) => &table.columns,
+            Descriptor::View(view) => &view.columns,
+            _ => &no_columns,
+        };
+        let kinds = [
+            (Privileges::SELECT, &self.read),
+            (Privileges::INSERT, &self.inserted),
+            (Privileges::UPDATE, &self.updated),
+        ];
+        let by_columns = kinds.iter().fold(Privileges::NONE, |all, (one, _)| all.with(*one));
+        let held = |one: Privileges, used: &BTreeSet<i16>| {
+            !missing.contains(one) || may_use(catalog, self.role, &object, columns, one, used)
+        };
+        if by_columns.contains(missing) && kinds.iter().all(|(one, used)| held(*one, used)) {
+            return Ok(());
+        }
+        Err(denied_relation(descriptor))
+    }
+
+    /// PostgreSQL's catalogs are there to be read, but for a few, and never to be written.
+    fn check_builtin(&self, catalog: &CatalogSnapshot, table: &VirtualTable) -> Result<()> {
+        let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
+        let object = Object { acl: Some(builtin_acl(table)), ..Object::builtin(kind) };
+        object.require(catalog, self.role, self.privileges, table.name)
+    }
+}
+
+/// Whether the columns' own lists give a privilege: on each column that is used, on any where the
+/// statement names none. A whole row uses all of them.
+pub fn may_use(
+    catalog: &CatalogSnapshot,
+    role: Oid,
+    relation: &Object<'_>,
+    columns: &[Column],
+    privilege: Privileges,
+    used: &BTreeSet<i16>,
+) -> bool {
+    if relation.reserved(catalog).intersects(privilege) {
+        return false;
+    }
+    let given = |column: &Column| {
+        Object::column(relation.owner, column).rights(catalog, role).held.contains(privilege)
+    };
+    let mut live = columns.iter().filter(|c| !c.dropped);
+    if used.is_empty() {
+        return live.any(given);
+    }
+    if used.contains(&WHOLE_ROW) {
+        return live.all(given);
+    }
+    used.iter().all(|n| columns.iter().any(|c| c.number == *n && given(c)))
+}
+
+/// 42501 unless a role may use a sequence in one of the ways.
+pub fn require_sequence(
+    catalog: &CatalogSnapshot,
+    role: Oid,
+    sequence: &crate::catalog::SequenceDescriptor,
+    any: Privileges,
+) -> Result<()> {
+    let object = Object::sequence(sequence);
+    if object.rights(catalog, role).held.intersects(any) {
+        return Ok(());
+    }
+    let message = format!("permission denied for sequence {}", sequence.name);
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+}

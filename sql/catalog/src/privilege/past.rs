@@ -1,0 +1,25 @@
+//! Reading the past. A grant covers what exists when it is given, so a column that has been removed also needs the
+//! privileges of the moment that is read.
+
+use super::Object;
+use super::member::is_superuser;
+use crate::Oid;
+use crate::catalog::CatalogSnapshot;
+use crate::words::Privileges;
+
+/// Whether one of the columns that are read has been removed, and the role could not read it at the catalog's moment.
+pub fn hides_column(
+    catalog: &CatalogSnapshot,
+    role: Oid,
+    relation: Oid,
+    is_read: impl Fn(i16) -> bool,
+) -> bool {
+    let Some(past) = catalog.past.as_ref().filter(|_| !is_superuser(catalog, role)) else { return false };
+    let Some(then) = past.then.get(relation) else { return false };
+    let Some((whole, table)) = Object::of(then).zip(then.as_table()) else { return false };
+    let could_read = |object: Object<'_>| object.rights(&past.then, role).held.contains(Privileges::SELECT);
+    let mut removed = table
+        .live_columns()
+        .filter(|column| is_read(column.number) && past.is_removed(relation, column.number));
+    !could_read(whole) && removed.any(|column| !could_read(Object::column(whole.owner, column)))
+}

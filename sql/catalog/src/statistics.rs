@@ -1,0 +1,155 @@
+//! What is known of the tables' contents: rows, and of each column its nulls, distinct values, most
+//! common values and a histogram, as PostgreSQL's `pg_statistic` has them.
+//!
+//! The module `analyze` computes them; `plan::size` uses them.
+//!
+//! - `store`: they are rows of a system table, and in memory for the planner.
+//! - `tries`: tables that turned out to be smaller than their bytes.
+//! - `estimate`: what conditions let through.
+
+mod estimate;
+mod store;
+mod tries;
+
+pub use store::StatisticsStore;
+pub use store::{GUESSED_ROW, TableId};
+pub use tries::Size;
+
+use crate::Oid;
+use crate::catalog::TableDescriptor;
+use crate::types::{Datum, TypeRef, compare, input};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+use storage::Ts;
+
+/// Most common values and histogram steps of a column: PostgreSQL's `default_statistics_target`.
+pub const TARGET: usize = 100;
+
+/// Of one table. Rates of a million-row table cost some ten kilobytes.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct TableStatistics {
+    pub rows: f64,
+    /// By column number.
+    pub columns: BTreeMap<i16, ColumnStatistics>,
+    /// The same of its rows together with those of the tables that inherit from it. Of a partitioned table `rows` and
+    /// `columns` are those of all its partitions.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub inherited: BTreeMap<i16, ColumnStatistics>,
+    /// By the OID of the statistics object that asks for them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<u32, GroupStatistics>,
+    /// What was read; older builds did not say.
+    #[serde(default)]
+    pub storage: Option<Storage>,
+    /// The snapshot that was read, if since the node began to lead.
+    #[serde(skip)]
+    pub read_at: Option<Ts>,
+    /// The shares of the rows that partial indexes have, as far as they were asked for.
+    #[serde(skip)]
+    pub in_indexes: Mutex<BTreeMap<Oid, f64>>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Storage {
+    pub id: u64,
+    /// Of rows and indexes, as the engine estimated them.
+    pub bytes: u64,
+}
+
+/// Of the columns of one statistics object. Columns are named by their numbers, ascending.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct GroupStatistics {
+    /// The distinct combinations of values of every two or more of them.
+    pub distinct: Vec<(Vec<i16>, f64)>,
+    pub dependencies: Vec<Dependency>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Dependency {
+    pub from: Vec<i16>,
+    pub to: i16,
+    /// The share of the rows in which the values of `from` determine that of `to`.
+    pub degree: f64,
+}
+
+impl TableStatistics {
+    /// Whether the table has been neither truncated nor rewritten since.
+    pub fn is_of(&self, table: &TableDescriptor) -> bool {
+        self.storage.is_none_or(|storage| storage.id == table.storage_id)
+    }
+
+    /// Those of the statistics objects that the table still has.
+    pub fn groups_of(&self, table: &TableDescriptor) -> impl Iterator<Item = &GroupStatistics> {
+        table.statistics.iter().filter_map(|asked| self.groups.get(&asked.oid.0))
+    }
+
+    pub fn is_of_this_run(&self) -> bool {
+        self.read_at.is_some()
+    }
+
+    /// Those of a column, if they are of the type that it has now and tell of its values.
+    pub fn column(&self, number: i16, ty: Oid) -> Option<&ColumnStatistics> {
+        let fits = |known: &&ColumnStatistics| match known.of_labels {
+            true => ty >= Oid::FIRST_USER,
+            false => known.ty.oid == ty,
+        };
+        self.columns
+            .get(&number)
+            .filter(fits)
+            .filter(|known| known.distinct != 0.0 || known.null_fraction == 1.0)
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ColumnStatistics {
+    pub ty: TypeRef,
+    /// The column is of an enum, whose labels are kept as texts.
+    #[serde(default)]
+    pub of_labels: bool,
+    pub null_fraction: f64,
+    /// Average bytes of a value.
+    pub width: i32,
+    /// Distinct values; 0: not known; below zero: minus their share of the rows, as they grow with the table.
+    pub distinct: f64,
+    /// The most common values in text form and their shares of the rows.
+    pub common: Vec<(String, f64)>,
+    /// Values that part the others into groups of the same size, in text form, ascending.
+    pub bounds: Vec<String>,
+    /// How far the order of the values is that of the rows, from -1 to 1.
+    pub correlation: Option<f64>,
+    #[serde(skip)]
+    pub values: OnceLock<Values>,
+}
+
+/// The values of a column's statistics, read from their text.
+#[derive(Debug, Default)]
+pub struct Values {
+    /// Ascending.
+    common: Vec<(Datum, f64)>,
+    /// The sum of their shares.
+    of_common: f64,
+    bounds: Vec<Datum>,
+}
+
+impl ColumnStatistics {
+    /// Distinct values of a table with that many rows.
+    pub fn distinct_of(&self, rows: f64) -> f64 {
+        if self.distinct < 0.0 { -self.distinct * rows } else { self.distinct }
+    }
+
+    fn values(&self) -> &Values {
+        self.values.get_or_init(|| {
+            let read = |text: &str| input(self.ty, text, &Default::default()).ok();
+            let mut common: Vec<(Datum, f64)> =
+                self.common.iter().filter_map(|(v, share)| Some((read(v)?, *share))).collect();
+            common.sort_by(|(a, _), (b, _)| compare(self.ty.oid, a, b));
+            Values {
+                of_common: common.iter().map(|(_, share)| share).sum(),
+                common,
+                bounds: self.bounds.iter().filter_map(|v| read(v)).collect(),
+            }
+        })
+    }
+}

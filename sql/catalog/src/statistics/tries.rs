@@ -1,0 +1,81 @@
+//! Tables that may be smaller than they look: what many changes have left behind takes bytes until it is collected.
+//!
+//! Whether a table is small enough for the short way (`exec::row::nested`) is found out by trying. A table that is not is
+//! tried again now and then, so the tries cost next to nothing.
+
+use crate::Oid;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+/// Queries that read such a table between two tries, if the last one has failed.
+const PATIENCE: u32 = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Size {
+    Small,
+    Large,
+}
+
+#[derive(Default)]
+pub struct Tries(Mutex<FxHashMap<Oid, Last>>);
+
+/// What the last try has found.
+enum Last {
+    Small,
+    /// So many queries pass before the next one.
+    Large {
+        passing: u32,
+    },
+}
+
+impl Tries {
+    /// Whether a query should try.
+    pub fn is_due(&self, table: Oid) -> bool {
+        match self.0.lock().entry(table).or_insert(Last::Large { passing: 0 }) {
+            Last::Small | Last::Large { passing: 0 } => true,
+            Last::Large { passing } => {
+                *passing -= 1;
+                false
+            }
+        }
+    }
+
+    pub fn is_small(&self, table: Oid) -> bool {
+        matches!(self.0.lock().get(&table), Some(Last::Small))
+    }
+
+    pub fn report(&self, tables: &[Oid], found: Size) {
+        let mut known = self.0.lock();
+        for table in tables {
+            known.insert(
+                *table,
+                match found {
+                    Size::Small => Last::Small,
+                    Size::Large => Last::Large { passing: PATIENCE },
+                },
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_table_is_tried_now_and_then_and_a_small_one_always() {
+        let (tries, table) = (Tries::default(), Oid(7));
+        assert!(!tries.is_small(table) && tries.is_due(table));
+        tries.report(&[table], Size::Large);
+        let tried = (0..2 * PATIENCE + 2).filter(|_| {
+            let due = tries.is_due(table);
+            if due {
+                tries.report(&[table], Size::Large);
+            }
+            due
+        });
+        assert_eq!(tried.count(), 2);
+        tries.report(&[table], Size::Small);
+        assert!(tries.is_small(table) && (0..10).all(|_| tries.is_due(table)));
+    }
+}

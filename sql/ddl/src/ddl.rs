@@ -1,0 +1,92 @@
+//! Statements that change the catalog. Every one is transactional: descriptors are rows of the
+//! store, written by the session's transaction, and seen by it through its own `TxnCatalog`.
+//!
+//! - `statement`: which function runs which statement. `binding`: its types and expressions.
+//! - `change`: writing descriptors and their names; waiting for users of a table.
+//! - one file per kind of object; `alter`, `column`, `retype` and `rename` for what happens to relations later.
+//! - `partition`, `inherit`: tables below others; `family`: what the two share. `check`: CHECK constraints.
+//! - `function`, `trigger`; `extension` makes those of an extension.
+//! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
+//! - `hint`: what is said about storage and replicas, and changes no answer; `logged` is of that kind.
+//! - `method`: the store that a table lies in.
+//! - `dependency`: what stands and falls with what; `drop` follows it.
+//! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
+//! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
+//!   values for them; `stored`:
+//!   expressions kept as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
+//! - `large_object`: what these statements do to large objects.
+//! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
+//! - `migrate`: partitioned tables of older builds get the storage of today.
+//! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
+
+mod aggregate;
+mod alter;
+mod binding;
+mod cast;
+mod change;
+mod check;
+mod cluster;
+mod collation;
+mod column;
+mod comment;
+mod composite;
+mod constraint;
+mod create_as;
+mod database;
+mod dependency;
+mod drop;
+mod duplicate;
+mod exclusion;
+mod extension;
+mod family;
+mod fill;
+mod foreign_key;
+mod function;
+mod grant;
+mod hint;
+mod index;
+mod inherit;
+mod large_object;
+mod like;
+mod logged;
+mod method;
+mod migrate;
+mod names;
+mod online;
+mod owner;
+mod partition;
+mod policy;
+mod range;
+mod rename;
+mod renamed_type;
+mod respell;
+mod restore;
+mod retype;
+mod rewrite;
+mod role;
+mod routine;
+mod row_value;
+pub mod saga;
+mod schema;
+mod sequence;
+mod setting;
+mod statement;
+mod statistics;
+mod stored;
+mod table;
+mod template;
+mod temporary;
+mod trigger;
+mod truncate;
+mod typed;
+mod types;
+mod unique_key;
+mod view;
+mod volatility;
+
+pub use database::is_template;
+pub use migrate::migrate;
+pub use restore::database_scope;
+pub use schema::create_own as create_own_schema;
+pub use statement::run;
+pub use temporary::{at_commit, discard as discard_temporary};

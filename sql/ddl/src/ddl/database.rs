@@ -1,0 +1,125 @@
+//! CREATE, ALTER and DROP DATABASE.
+
+use super::names::{self, fold};
+use super::{change, owner, role, template};
+use crate::catalog::store::{descriptor_key, name_key};
+use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store::spans as large_objects;
+use crate::parse::access::RoleName;
+use crate::parse::definition::AlterAction;
+use crate::{Oid, Result, SqlError, SqlState};
+use sqlparser::ast::ObjectName;
+
+pub(super) async fn create(
+    name: &ObjectName,
+    owner: Option<&RoleName>,
+    options: &[(String, String)],
+    cx: &mut ExecContext<'_>,
+) -> Result<&'static str> {
+    require_create_db("create", cx)?;
+    options.iter().try_for_each(|(option, value)| check_option(option, value))?;
+    let template = options.iter().find(|(option, _)| option == "template");
+    let template = template::named(template.map_or("template1", |(_, name)| name), cx)?;
+    let owner = owner.map_or(Ok(cx.info.role), |owner| role::resolve(owner, cx))?;
+    role::require_member(owner, cx)?;
+    let name = names::parts(name)?.pop().unwrap_or_default();
+    let oid = cx.node.next_oid().await?;
+    let (default_acls, casts) = (template.default_acls.clone(), template.casts.clone());
+    let database = DatabaseDescriptor { oid, name, owner, default_acls, casts, ..Default::default() };
+    change::create(cx, Descriptor::Database(database)).await?;
+    template::copy(template.oid, oid, cx).await?;
+    Ok("CREATE DATABASE")
+}
+
+/// 42501 for who may not make databases.
+fn require_create_db(doing: &str, cx: &ExecContext<'_>) -> Result<()> {
+    let role = cx.txn.catalog().snapshot().role_by_oid(cx.info.role);
+    if cx.info.superuser || role.is_some_and(|role| role.create_db) {
+        return Ok(());
+    }
+    let message = format!("permission denied to {doing} database");
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+}
+
+/// Whether everyone may copy a database, at any time.
+pub fn is_template(name: &str) -> bool {
+    matches!(name, "template0" | "template1")
+}
+
+/// 0A000 for what no database has here.
+fn check_option(option: &str, value: &str) -> Result<()> {
+    let plain: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
+    let fits = match option {
+        "template" => true,
+        "encoding" => matches!(&*plain.to_ascii_lowercase(), "utf8" | "unicode" | "6"),
+        "locale" | "lc_collate" | "lc_ctype" => matches!(value, "C" | "POSIX"),
+        "locale_provider" => value == "libc",
+        "strategy" => matches!(&*value.to_ascii_lowercase(), "wal_log" | "file_copy"),
+        "tablespace" => value == "pg_default",
+        "connection limit" => value == "-1",
+        "allow_connections" => matches!(value, "true" | "on" | "1"),
+        "is_template" => matches!(value, "false" | "off" | "0"),
+        _ => {
+            let message = format!("option \"{option}\" not recognized");
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+    };
+    if fits {
+        return Ok(());
+    }
+    Err(SqlError::not_built(format!("a database with {} {value}", option.to_uppercase())))
+}
+
+pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
+    let name = names::parts(name)?.pop().unwrap_or_default();
+    let found = cx.txn.catalog().snapshot().database(&name).cloned();
+    let mut database = found.ok_or_else(|| names::no_database(&name))?;
+    change::require_owner(cx, "database", &name, database.owner)?;
+    match action {
+        AlterAction::Rename(to) => {
+            require_create_db("rename", cx)?;
+            if database.oid == cx.info.database {
+                let message = "current database cannot be renamed";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            database.name = fold(to);
+        }
+        AlterAction::OwnerTo(owner) => {
+            role::require_member(role::resolve(owner, cx)?, cx)?;
+            require_create_db("change owner of", cx)?;
+            return owner::hand_over(Descriptor::Database(database), owner, cx).await;
+        }
+        _ => return Err(SqlError::not_built("this form of ALTER DATABASE")),
+    }
+    change::replace(cx, Descriptor::Database(database)).await
+}
+
+/// Drops a database with all its objects; the session has seen to it that nobody is in there.
+pub(super) async fn drop(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let found = cx.txn.catalog().snapshot().get(oid).cloned();
+    let found = found.ok_or_else(|| SqlError::internal("database vanished during DDL"))?;
+    let Descriptor::Database(database) = &*found else { return Err(SqlError::internal("not a database")) };
+    change::require_owner(cx, "database", &database.name, database.owner)?;
+    if oid == cx.info.database {
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
+    }
+    if oid < Oid::FIRST_USER && database.name.starts_with("template") {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database"));
+    }
+    if let Some(inside) = cx.node.catalog.snapshot(oid) {
+        for object in inside.objects().filter(|object| object.database() == oid) {
+            if let Descriptor::Table(table) = &**object {
+                let span = storage_of(table);
+                super::truncate::drop_storage(cx, span).await?;
+            }
+            let txn = cx.txn.write(cx.node, "DROP DATABASE")?;
+            txn.delete(descriptor_key(oid, object.oid()).into());
+            txn.delete(name_key(object)?.into());
+        }
+    }
+    for span in large_objects(oid) {
+        super::truncate::drop_storage(cx, span).await?;
+    }
+    change::remove(cx, &found).await
+}

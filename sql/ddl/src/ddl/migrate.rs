@@ -1,0 +1,38 @@
+//! Gives the partitions of a table of version 0.1 their rows (`catalog::unmigrated`). One table is one transaction, which
+//! spills as any large one does: if that does not commit, the table is as it was.
+//!
+//! - `definitions`: what the partitions become. RESTORE does the same to the catalog of a backup.
+//! - `rows`: rows and index entries go to their partitions byte for byte. No code of a user runs.
+//!
+//! When it happens: `start::migration`.
+
+mod definitions;
+mod rows;
+
+pub(super) use definitions::separate;
+pub(super) use rows::partition_of;
+
+use super::table::fresh_storage;
+use super::truncate::drop_storage;
+use super::{change, index};
+use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
+use crate::exec::access::ExecContext;
+use crate::{Oid, Result};
+
+/// Migrates a table; the number of its rows.
+pub async fn migrate(table: Oid, cx: &mut ExecContext<'_>) -> Result<u64> {
+    let whole = index::current(cx, table)?;
+    let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
+    let mut catalog = CatalogSnapshot::clone(cx.txn.catalog().snapshot());
+    for object in separate(&mut catalog, &whole, &view, cx).await? {
+        match cx.txn.catalog().snapshot().get(object.oid()).is_some() {
+            true => change::write(cx, object).await?,
+            false => change::add(cx, object).await?,
+        }
+    }
+    let rows = rows::spread(&view, &catalog, &whole, cx).await?;
+    let emptied = TableDescriptor { storage_id: fresh_storage(cx, &whole).await?, ..whole.clone() };
+    change::write(cx, Descriptor::Table(emptied)).await?;
+    drop_storage(cx, storage_of(&whole)).await?;
+    Ok(rows)
+}

@@ -1,0 +1,56 @@
+//! RESTORE DATABASE and RESTORE TABLE: objects of a backup, made again beside the living ones by the session's transaction.
+//!
+//! The backup may be of another cluster, so an OID of it proves nothing here. "Then" is the backup, "here" this catalog.
+//!
+//! - `source`: the definitions and counts of one database then, and the keys that a backup of it needs.
+//! - `database`: its objects keep their OIDs where those are free. `table`: a table and its parts get new ones.
+//! - `oids`: where descriptors name objects. `roles`: owners, privileges and policies follow roles by name.
+//! - `counterpart`: what a table needs, found here by name. `texts`: its expressions. `references`: its foreign keys.
+//! - `rows`: copied as they are, or value by value where they hold OIDs that change.
+
+mod counterpart;
+mod database;
+mod oids;
+mod references;
+mod roles;
+mod rows;
+mod source;
+mod table;
+mod texts;
+
+pub use source::database_scope;
+
+use crate::exec::access::ExecContext;
+use crate::parse::backup::{Restore, Restored};
+use crate::shared::backup_words::granted;
+use crate::{Result, SqlError, SqlState};
+
+/// Its command tag.
+pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&'static str> {
+    let backups = granted(&cx.node.options.backups, cx.info.superuser, "RESTORE")?;
+    cx.txn.write(cx.node, "RESTORE")?;
+    match &restore.what {
+        Restored::Database { name, new_name } => {
+            let mut source = source::Source::open(&*backups, restore, name, cx).await?;
+            for table in source.catalog.unmigrated().iter().map(|table| table.oid).collect::<Vec<_>>() {
+                source.migrate(table, cx).await?;
+            }
+            database::restore(&source, new_name.as_ref().unwrap_or(name), cx).await?;
+            Ok("RESTORE DATABASE")
+        }
+        Restored::Table { database, name, new_name } => {
+            let database = database.clone().unwrap_or_else(|| cx.info.database_name.to_string());
+            let mut source = source::Source::open(&*backups, restore, &database, cx).await?;
+            let table = table::find(&source.catalog, name, cx)?;
+            let (table, whole) = (table.oid, table.partition.as_ref().map_or(table.oid, |it| it.of));
+            source.migrate(whole, cx).await?;
+            table::restore(&source, table, new_name.as_ref(), cx).await?;
+            Ok("RESTORE TABLE")
+        }
+    }
+}
+
+/// Something that does not come back as it was.
+fn notice(message: String) -> SqlError {
+    SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
+}

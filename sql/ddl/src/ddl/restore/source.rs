@@ -1,0 +1,188 @@
+//! One database as a backup has it. `database_scope` lists what is read of it: the two change together.
+//!
+//! No record has a feature that this build does not know: the files of a backup name theirs, and are refused for them.
+
+use super::notice;
+use crate::catalog::store::{
+    catalog_span, counters_span, decode, descriptors_span, sequence_key, sequences_span,
+};
+use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
+use crate::ddl::duplicate::lasting;
+use crate::ddl::migrate::separate;
+use crate::ddl::names::no_database;
+use crate::exec::access::ExecContext;
+use crate::exec::access::large_object::store::spans as large_objects;
+use crate::parse::backup::{Restore, Restored};
+use crate::shared::SequenceState;
+use crate::shared::backup_words::ts_of;
+use crate::shared::backups::{BackupImage, Backups, DatabaseScope, Image, Moment};
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::collections::{HashMap, HashSet};
+use storage::engine::Span;
+use storage::key::prefix_span;
+use txn::{KvBlock, ReadView};
+
+pub(super) struct Source {
+    pub(super) image: Box<dyn Image>,
+    /// Without what jobs were still building.
+    pub(super) catalog: CatalogSnapshot,
+    /// A notice for each of those, with its table.
+    pub(super) unfinished: Vec<(Oid, SqlError)>,
+    /// The rows of sequences, by key.
+    counts: HashMap<Vec<u8>, SequenceState>,
+    /// The partitioned tables whose storage has the rows of their partitions, and that `catalog` shows as migrated.
+    holders: HashSet<Oid>,
+}
+
+impl Source {
+    /// Afterwards this cluster gives out no OID and no row id that the backup has.
+    pub(super) async fn open(
+        backups: &dyn Backups,
+        restore: &Restore,
+        database: &str,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Source> {
+        let time = |text: &str| match cx.call().io().input(TypeRef::of(Oid::TIMESTAMPTZ), text)? {
+            Datum::Timestamp(micros) => Ok(ts_of(micros)),
+            _ => Err(SqlError::internal("a time that is none")),
+        };
+        let at = restore.at.as_deref().map(time).transpose()?;
+        let moment = Moment { at, backup: restore.backup.clone(), database: database.to_owned() };
+        let mut image = backups.open((&restore.from).into(), moment).await?;
+        let catalog = checked_definitions(&mut *image, &restore.what, database, cx).await;
+        cx.notices.extend(image.notices());
+        let mut catalog = catalog?;
+        let unfinished = take_unfinished(&mut catalog);
+        for (key, value) in
+            read(&*image, counters_span(), |key, value| Ok((key.to_vec(), value.to_vec()))).await?
+        {
+            cx.node.count_beyond(&key, &value).await?;
+        }
+        let count = |key: &[u8], value: &[u8]| Ok((key.to_vec(), SequenceState::decode(value)?));
+        let counts = read(&*image, sequences_span(), count).await?.into_iter().collect();
+        Ok(Source { image, catalog, unfinished, counts, holders: HashSet::new() })
+    }
+
+    /// Gives the partitions of a table the definitions of today, if an older build has stored it.
+    pub(super) async fn migrate(&mut self, table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+        let whole = self.catalog.table(table).filter(|table| self.catalog.is_unmigrated(table)).cloned();
+        let Some(whole) = whole else { return Ok(()) };
+        // They do not come back.
+        let passing = self.catalog.children(table).filter(|it| self.catalog.is_temporary(it.schema));
+        for partition in passing.map(|it| it.oid).collect::<Vec<_>>() {
+            self.catalog.remove(partition);
+        }
+        separate(&mut self.catalog, &whole, &*self.image, cx).await?;
+        self.holders.insert(table);
+        Ok(())
+    }
+
+    /// The partitioned table in whose storage the rows of a partition lie; `None`: in its own.
+    pub(super) fn holder(&self, table: &TableDescriptor) -> Option<Oid> {
+        table.partition.as_ref().map(|partition| partition.of).filter(|whole| self.holders.contains(whole))
+    }
+
+    /// Where a sequence stood. What a node had reserved counts as given.
+    pub(super) fn count(&self, sequence: &SequenceDescriptor) -> SequenceState {
+        self.counts.get(&sequence_key(sequence)).copied().unwrap_or_else(|| SequenceState::initial(sequence))
+    }
+}
+
+/// The catalog of a database. Afterwards `image` is one that needs no fallback while `what` is read.
+async fn checked_definitions(
+    image: &mut dyn BackupImage,
+    what: &Restored,
+    database: &str,
+    cx: &ExecContext<'_>,
+) -> Result<CatalogSnapshot> {
+    loop {
+        if !image.check(vec![catalog_span(), counters_span(), sequences_span()]).await? {
+            continue;
+        }
+        let catalog = definitions(image, database).await?.ok_or_else(|| {
+            let message = format!("database \"{database}\" does not exist in the backup");
+            SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
+        })?;
+        let spans = match what {
+            Restored::Database { .. } => database_spans(&catalog),
+            Restored::Table { name, .. } => {
+                let table = super::table::find(&catalog, name, cx)?;
+                // In a backup of version 0.1 the table above a partition holds its rows.
+                catalog
+                    .family(table.oid)
+                    .into_iter()
+                    .chain(catalog.partitioned_above(table))
+                    .map(storage_of)
+                    .collect()
+            }
+        };
+        if image.check(spans).await? {
+            return Ok(catalog);
+        }
+    }
+}
+
+/// All that RESTORE reads of a database, as `view` shows it.
+pub async fn database_scope(view: &ReadView, name: &str) -> Result<DatabaseScope> {
+    let catalog = definitions(view, name).await?.ok_or_else(|| no_database(name))?;
+    Ok(DatabaseScope { oid: catalog.database, name: name.to_owned(), spans: database_spans(&catalog) })
+}
+
+fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
+    let mut spans = vec![descriptors_span(Oid::NONE), descriptors_span(catalog.database), counters_span()];
+    spans.extend(large_objects(catalog.database));
+    spans.extend(lasting(catalog).into_iter().filter_map(|object| match object {
+        Descriptor::Table(table) => Some(storage_of(table)),
+        Descriptor::Sequence(sequence) => Some(prefix_span(&sequence_key(sequence))),
+        _ => None,
+    }));
+    spans
+}
+
+/// The catalog of a database; `None`: the image has none of that name, or no more than its name.
+async fn definitions(image: &dyn Image, database: &str) -> Result<Option<CatalogSnapshot>> {
+    let descriptor = |key: &[u8], value: &[u8]| decode(key, value).map(|(_, object)| object);
+    let shared = read(image, descriptors_span(Oid::NONE), descriptor).await?;
+    let is_it = |object: &&Descriptor| matches!(object, Descriptor::Database(it) if it.name == database);
+    let Some(oid) = shared.iter().find(is_it).map(Descriptor::oid) else { return Ok(None) };
+    let own = read(image, descriptors_span(oid), descriptor).await?;
+    Ok((!own.is_empty()).then(|| CatalogSnapshot::of(oid, shared.into_iter().chain(own))))
+}
+
+/// For spans of the catalog, which is in memory anyway.
+async fn read<T: Send>(
+    image: &dyn Image,
+    span: Span,
+    decode: impl Fn(&[u8], &[u8]) -> Result<T> + Send,
+) -> Result<Vec<T>> {
+    let (mut scan, mut block, mut found) = (image.scan(span), KvBlock::default(), vec![]);
+    while scan.next_block(&mut block).await? {
+        for (key, value) in block.iter() {
+            found.push(decode(key, value)?);
+        }
+    }
+    Ok(found)
+}
+
+/// No job comes back, so nobody would finish these.
+fn take_unfinished(catalog: &mut CatalogSnapshot) -> Vec<(Oid, SqlError)> {
+    let found = lasting(catalog).into_iter().filter_map(|object| match object {
+        // That of a partitioned table waits for ATTACH PARTITION, not for a job.
+        Descriptor::Index(index)
+            if !index.is_valid() && catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) =>
+        {
+            let message = format!("index \"{}\" is left out: it was still being built", index.name);
+            Some((index.oid, index.table, message))
+        }
+        Descriptor::Successor(next) => {
+            let name = &next.table.name;
+            let message = format!("table \"{name}\" is as it was before an ALTER TABLE that was not done");
+            Some((next.oid, next.table.oid, message))
+        }
+        _ => None,
+    });
+    let found: Vec<_> = found.collect();
+    found.iter().for_each(|(oid, ..)| catalog.remove(*oid));
+    found.into_iter().map(|(_, table, message)| (table, notice(message))).collect()
+}

@@ -1,0 +1,232 @@
+//! Which function runs which statement.
+
+use super::drop::{self, await_users};
+use super::owner::{self, drop_owned};
+use super::role::{self, drop_roles};
+use super::types::{self, create_domain, create_enum};
+use super::{
+    aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension, function,
+    grant, index, large_object, policy, range, restore, routine, saga, schema, sequence, setting, statistics,
+    table, trigger, truncate, view,
+};
+use crate::exec::access::{ExecContext, Steps};
+use crate::parse::access::AccessStatement;
+use crate::parse::definition::{AlterAction, ObjectKind};
+use crate::parse::{Body, Definition, Statement};
+use crate::{Result, SqlError};
+use sqlparser::ast::{ObjectName, Statement as Ast};
+use std::pin::Pin;
+
+/// Runs one DDL statement; its command tag.
+pub async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+    match &statement.body {
+        Body::Ddl(ast) => read_by_crate(ast, cx).await,
+        Body::Definition(definition) => read_by_us(definition, cx).await,
+        Body::Access(access) => access_change(access, cx).await.map(str::to_owned),
+        _ => Err(SqlError::internal("not a DDL statement")),
+    }
+}
+
+async fn read_by_crate(ast: &Ast, cx: &mut ExecContext<'_>) -> Result<String> {
+    let tag = match ast {
+        Ast::CreateIndex(create) => return index::create(create, cx).await,
+        Ast::CreateSchema {
+            schema_name,
+            if_not_exists,
+            or_replace: false,
+            with: None,
+            options: None,
+            default_collate_spec: None,
+            clone: None,
+        } => schema::create(schema_name, *if_not_exists, cx).await?,
+        Ast::Truncate(truncate) => truncate::tables(truncate, cx).await?,
+        // The crate reads clauses of other databases, too.
+        Ast::CreateSchema { .. } => return Err(SqlError::not_built("this form of CREATE SCHEMA")),
+        other => return Err(SqlError::not_built(statement_kind(other))),
+    };
+    Ok(tag.into())
+}
+
+/// GRANT and its relatives, and roles; the command tag.
+async fn access_change(statement: &AccessStatement, cx: &mut ExecContext<'_>) -> Result<&'static str> {
+    use AccessStatement as S;
+    match statement {
+        S::Grant(change) => return grant::objects(change, cx).await,
+        S::Membership(change) => return role::membership(change, cx).await,
+        S::DefaultPrivileges { roles, schemas, change } => {
+            return grant::defaults(roles, schemas, change, cx).await;
+        }
+        S::Setting { of, name, values } => {
+            return setting::keep(of, name.as_deref(), values.as_deref(), cx).await;
+        }
+        S::CreateRole { name, options } => {
+            role::create(name, options, cx).await?;
+            return Ok("CREATE ROLE");
+        }
+        S::AlterRole { role, options } => role::alter(role, options, cx).await?,
+        S::RenameRole { from, to } => role::rename(from, to, cx).await?,
+        S::DropRoles { names, if_exists } => {
+            drop_roles(names, *if_exists, cx).await?;
+            return Ok("DROP ROLE");
+        }
+        S::DropOwned { roles, cascade } => {
+            drop_owned(roles, *cascade, cx).await?;
+            return Ok("DROP OWNED");
+        }
+        S::ReassignOwned { roles, to } => {
+            owner::reassign(roles, to, cx).await?;
+            return Ok("REASSIGN OWNED");
+        }
+    }
+    Ok("ALTER ROLE")
+}
+
+async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result<String> {
+    let tag = match definition {
+        Definition::CreateDatabase { name, owner, options } => {
+            database::create(name, owner.as_ref(), options, cx).await?
+        }
+        Definition::Restore(what) => Box::pin(restore::run(what, cx)).await?,
+        Definition::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
+        Definition::CreateTable(create) => {
+            Box::pin(table::create(create, cx)).await.map(|()| "CREATE TABLE")?
+        }
+        Definition::CreateTableAs(create) => return create_as::create(create, cx).await,
+        Definition::CreateSchema { schema, elements } => {
+            Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
+        }
+        Definition::CreateSequence { name, temporary, unlogged, if_not_exists, options } => {
+            sequence::create(name, (*temporary, *unlogged), *if_not_exists, options, cx).await?
+        }
+        Definition::CreateEnum { name, labels } => {
+            create_enum(name, labels, cx).await.map(|()| "CREATE TYPE")?
+        }
+        Definition::CreateComposite { name, attributes } => {
+            composite::create(name, attributes, cx).await.map(|()| "CREATE TYPE")?
+        }
+        Definition::CreateDomain(create) => create_domain(create, cx).await.map(|()| "CREATE DOMAIN")?,
+        Definition::CreateRange { name, parameters } => {
+            range::create(name, parameters, cx).await.map(|()| "CREATE TYPE")?
+        }
+        Definition::CreateAggregate(create) => {
+            aggregate::create(create, cx).await.map(|()| "CREATE AGGREGATE")?
+        }
+        Definition::CreateCollation { name, if_not_exists, parameters } => {
+            collation::create(name, *if_not_exists, parameters, cx).await.map(|()| "CREATE COLLATION")?
+        }
+        Definition::Alter { kind, name, if_exists, only, actions } => {
+            alter_object(*kind, name, *if_exists, *only, actions, cx).await?;
+            return Ok(format!("ALTER {}", kind.tag()));
+        }
+        Definition::Drop { kind, concurrently, if_exists, names, cascade, .. } => {
+            if *concurrently {
+                await_users(names, *cascade, cx).await?;
+            }
+            return drop::objects(*kind, *if_exists, names, *cascade, cx).await;
+        }
+        Definition::Comment { on, text } => comment::set(on, text.as_ref(), cx).await.map(|()| "COMMENT")?,
+        Definition::CreateCast(create) => cast::create(create, cx).await.map(|()| "CREATE CAST")?,
+        Definition::DropCast { source, target, if_exists, cascade } => {
+            cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
+        }
+        Definition::CreateExtension(create) => {
+            extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?
+        }
+        Definition::CreateFunction(create) => {
+            function::create(create, cx).await?;
+            if create.is_procedure { "CREATE PROCEDURE" } else { "CREATE FUNCTION" }
+        }
+        Definition::AlterRoutine { kind, name, action } => {
+            routine::alter(*kind, name, action, cx).await?;
+            return Ok(format!("ALTER {}", kind.word().to_uppercase()));
+        }
+        Definition::DropRoutine { kind, routines, if_exists, cascade } => {
+            routine::drop(*kind, routines, *if_exists, *cascade, cx).await?;
+            return Ok(format!("DROP {}", kind.word().to_uppercase()));
+        }
+        Definition::CreateTrigger(create) => trigger::create(create, cx).await.map(|()| "CREATE TRIGGER")?,
+        Definition::RenameTrigger { name, table, to } => {
+            trigger::cloned::rename(name, table, to, cx).await.map(|()| "ALTER TRIGGER")?
+        }
+        Definition::DropTrigger { name, table, if_exists } => {
+            trigger::drop(name, table, *if_exists, cx).await.map(|()| "DROP TRIGGER")?
+        }
+        Definition::CreatePolicy(create) => policy::create(create, cx).await.map(|()| "CREATE POLICY")?,
+        Definition::AlterPolicy { name, table, rename, terms } => {
+            policy::alter(name, table, rename.as_ref(), terms, cx).await.map(|()| "ALTER POLICY")?
+        }
+        Definition::DropPolicy { name, table, if_exists } => {
+            policy::drop(name, table, *if_exists, cx).await.map(|()| "DROP POLICY")?
+        }
+        Definition::CreateStatistics(create) => {
+            statistics::create(create, cx).await.map(|()| "CREATE STATISTICS")?
+        }
+        Definition::AlterStatistics { name, if_exists, change } => {
+            statistics::alter(name, *if_exists, change, cx).await.map(|()| "ALTER STATISTICS")?
+        }
+        Definition::DropStatistics { names, if_exists } => {
+            statistics::drop(names, *if_exists, cx).await.map(|()| "DROP STATISTICS")?
+        }
+        Definition::CreateSaga(_) | Definition::Do(_) => {
+            return Err(SqlError::internal("no change of the catalog"));
+        }
+        Definition::LargeObject { number, change } => large_object::change(number, change, cx).await?,
+
+        Definition::Reindex { what, name, concurrently } => {
+            index::reindex::run(*what, name, *concurrently, cx).await.map(|()| "REINDEX")?
+        }
+        Definition::Cluster { table, index } => {
+            cluster::table(table.as_ref(), index.as_ref(), cx).await.map(|()| "CLUSTER")?
+        }
+        Definition::Refresh { name, concurrently, with_data } => {
+            create_as::refresh(name, *concurrently, *with_data, cx).await?
+        }
+    };
+    Ok(tag.into())
+}
+
+/// CREATE SCHEMA with elements.
+async fn filled_schema(create: &Statement, elements: &[Statement], cx: &mut ExecContext<'_>) -> Result<()> {
+    // They happen together: none of them can leave work for later.
+    cx.txn.steps = Steps::One;
+    run_within(create, cx).await?;
+    let (oid, info) = schema::session_within(create, cx)?;
+    for element in elements {
+        schema::refuse_elsewhere(element, oid, cx)?;
+        run_within(element, &mut cx.with_info(&info)).await?;
+    }
+    Ok(())
+}
+
+/// `run` for a statement inside of another.
+fn run_within<'f>(
+    statement: &'f Statement,
+    cx: &'f mut ExecContext<'_>,
+) -> Pin<Box<dyn Future<Output = Result<String>> + Send + 'f>> {
+    Box::pin(run(statement, cx))
+}
+
+async fn alter_object(
+    kind: ObjectKind,
+    name: &ObjectName,
+    if_exists: bool,
+    only: bool,
+    actions: &[AlterAction],
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let first = actions.first().ok_or_else(|| SqlError::internal("ALTER without an action"));
+    match kind {
+        ObjectKind::Schema => schema::alter(name, first?, cx).await,
+        ObjectKind::Database => database::alter(name, first?, cx).await,
+        ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
+        ObjectKind::Collation => collation::alter(name, first?, cx).await,
+        ObjectKind::Extension => extension::alter(name, first?, cx).await,
+        ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, only, cx).await,
+        _ => Box::pin(alter::relation(kind, name, if_exists, only, actions, cx)).await,
+    }
+}
+
+/// The first words of a statement, for errors.
+fn statement_kind(ast: &Ast) -> String {
+    ast.to_string().split_whitespace().take(2).collect::<Vec<_>>().join(" ").to_uppercase()
+}

@@ -1,0 +1,108 @@
+//! Jobs: changes of definitions that take long and go on in steps of their own, while others read and write.
+//!
+//! Building an index outside of a transaction block:
+//! 1. `ddl::index` adds the index as one that takes writes and answers no reads (`IndexState::WriteOnly`), and the
+//!    job's row with it (`record`). The session commits that and drives the job (`session::job`).
+//! 2. `build` waits for the writers of that moment, which do not know the index; nobody waits for it. From then on
+//!    every writer keeps the entries of the rows that it changes.
+//! 3. `backfill` adds the entries of the other rows, a block a transaction. Such a transaction requires that its rows
+//!    have not changed, as any other does, so index and table agree at every timestamp. How far it came commits
+//!    with the block.
+//! 4. One change of the catalog lets readers in, and removes the job's row (`publish`).
+//!
+//! ALTER COLUMN TYPE goes the same way: what is built is the table's successor, each row as it will be with an entry for
+//! each index, and at the end it takes the table's place. A row that has no next version ends the job (`successor`).
+//!
+//! A job that fails removes what it has built. One whose session ends, or whose node stops, goes on by itself: `Jobs` finds a
+//! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`steer`).
+
+mod backfill;
+mod build;
+mod publish;
+mod steer;
+mod successor;
+
+pub use steer::steer;
+
+pub use build::run;
+pub use publish::give_up;
+
+use crate::cancel::CancelToken;
+use crate::node::SqlNode;
+use crate::shared::jobs::{Job, Order};
+use crate::{Result, SqlError, SqlState, txn_error};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use txn::LockSession;
+
+/// Between two attempts at a job that fails in a way that may pass.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// From now on no job of the node stays without a driver.
+pub fn start(node: &Arc<SqlNode>) {
+    // Also for the paused ones: the estimate is not in a job's row.
+    for job in node.jobs.list() {
+        if let Err(error) = backfill::estimate(node, &job) {
+            tracing::warn!(%error, job = job.record().id.0, "the rows of a job could not be estimated");
+        }
+    }
+    // The node may go while nobody rings.
+    let (jobs, node) = (node.jobs.clone(), Arc::downgrade(node));
+    tokio::spawn(async move {
+        while let Some(node) = node.upgrade().filter(|_| !jobs.is_closing.load(Ordering::Acquire)) {
+            for job in jobs.list() {
+                if job.wants_driver() && !job.is_driven.load(Ordering::Acquire) {
+                    tokio::spawn(alone(node.clone(), job));
+                }
+            }
+            drop(node);
+            jobs.bell.notified().await;
+        }
+    });
+}
+
+/// Drives a job that no session waits for.
+async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
+    let Some(_driver) = node.jobs.drive(&job, None) else { return };
+    let locks = LockSession::new(node.db.clone(), 0);
+    if let Err(error) = run(&node, &job, &locks, None, &CancelToken::default()).await {
+        let record = job.record();
+        let (error, command) = (&*crate::log::bounded(error.message()), &*record.command);
+        tracing::warn!(error, job = record.id.0, command, "a job has ended early");
+        if job.wants_driver() {
+            // It could not even be given up, perhaps for want of space.
+            tokio::select! {
+                () = tokio::time::sleep(RETRY) => {}
+                () = node.stops() => {}
+            }
+        }
+    }
+}
+
+/// The node stops: the job goes on when it starts again.
+pub fn stopped() -> SqlError {
+    SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}
+
+/// 57014 for a job that was cancelled.
+fn ended_by(order: Order) -> SqlError {
+    match order {
+        Order::Stop => stopped(),
+        _ => SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"),
+    }
+}
+
+/// Whether an error says that the job is to go on later.
+pub fn is_stop(error: &SqlError) -> bool {
+    error.code() == SqlState::ADMIN_SHUTDOWN
+}
+
+/// The error of a transaction of the job, unless it only met a change of the same rows and can be done again.
+fn unless_conflict(committed: txn::Result<()>) -> Result<bool> {
+    match committed {
+        Ok(()) => Ok(true),
+        Err(txn::Error::WriteConflict { .. } | txn::Error::DuplicateKey { .. }) => Ok(false),
+        Err(error) => Err(txn_error(error)),
+    }
+}

@@ -1,0 +1,172 @@
+//! A job from its beginning to its end: waiting for writers, the blocks, what `publish` makes of them.
+
+use super::backfill::{self, Step};
+use super::publish::{give_up, publish};
+use super::{ended_by, is_stop};
+use crate::cancel::CancelToken;
+use crate::node::SqlNode;
+use crate::shared::jobs::{Job, Order, Phase};
+use crate::shared::{JobKind, JobRecord, JobState};
+use crate::{Result, SqlError, SqlState, txn_error};
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::time::Instant;
+use txn::{LockObject, LockScope, LockSession, TableMode, Transaction, TxnOptions, WaitPolicy};
+
+/// Runs a job to its end. On an error the index is gone, unless the node stops: then the job goes on when it starts
+/// again. `patience` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
+pub async fn run(
+    node: &Arc<SqlNode>,
+    job: &Arc<Job>,
+    locks: &LockSession,
+    patience: Option<Duration>,
+    cancel: &CancelToken,
+) -> Result<()> {
+    let ended = tokio::select! {
+        biased;
+        ended = steps(node, job, locks, patience, cancel) => ended,
+        error = early_end(job, cancel) => Err(error),
+    };
+    match ended {
+        Err(error) if !is_stop(&error) => {
+            give_up(node, job, locks, &error, cancel).await?;
+            Err(error)
+        }
+        ended => ended,
+    }
+}
+
+/// Waits until the job is told to end, whatever it waits for itself, but for the commit of its end.
+async fn early_end(job: &Job, cancel: &CancelToken) -> SqlError {
+    let mut orders = job.order.subscribe();
+    let ends = |order: &Order| matches!(order, Order::Cancel | Order::Stop);
+    let told = orders.wait_for(ends).await.map(|order| *order);
+    // Who holds it off is polled before this, in the same task.
+    poll_fn(|_| if cancel.is_held_off() { Poll::Pending } else { Poll::Ready(()) }).await;
+    match told {
+        Ok(order) => ended_by(order),
+        Err(_) => std::future::pending().await,
+    }
+}
+
+async fn steps(
+    node: &Arc<SqlNode>,
+    job: &Arc<Job>,
+    locks: &LockSession,
+    patience: Option<Duration>,
+    cancel: &CancelToken,
+) -> Result<()> {
+    loop {
+        await_order(job, locks).await?;
+        let _table = TableHold::take(job, locks, patience).await?;
+        if !job.is_kept.load(Ordering::Acquire) {
+            await_writers(job, locks, patience).await?;
+        }
+        job.progress.lock().phase = Phase::Filling;
+        let table = table_of(&job.record.lock());
+        while job.order() == Order::GoOn {
+            let began = Instant::now();
+            if backfill::step(node, job, locks).await? == Step::Last {
+                return publish(node, job, locks, cancel).await;
+            }
+            if locks.is_held(table, TableMode::Share) {
+                // While somebody writes, half of the time is his.
+                tokio::time::sleep(began.elapsed()).await;
+            }
+        }
+    }
+}
+
+/// Goes on at once unless the job is paused or ends.
+async fn await_order(job: &Job, locks: &LockSession) -> Result<()> {
+    let mut orders = job.order.subscribe();
+    loop {
+        let order = *orders.borrow_and_update();
+        let state = job.record.lock().state.clone();
+        match order {
+            Order::Cancel | Order::Stop => return Err(ended_by(order)),
+            Order::GoOn if state == JobState::Running => return Ok(()),
+            Order::GoOn => keep_state(job, locks, JobState::Running).await?,
+            Order::Pause => {
+                keep_state(job, locks, JobState::Paused).await?;
+                // The sender lives as long as the job.
+                let _ = orders.changed().await;
+            }
+        }
+    }
+}
+
+/// A restart finds the job as it is now.
+async fn keep_state(job: &Job, locks: &LockSession, state: JobState) -> Result<()> {
+    if job.record.lock().state == state {
+        return Ok(());
+    }
+    let record = JobRecord { state, ..job.record() };
+    let mut txn = begin(locks);
+    record.put(&mut txn)?;
+    txn.commit().await.map_err(txn_error)?;
+    *job.record.lock() = record;
+    Ok(())
+}
+
+/// A transaction of the job, with a snapshot of now.
+pub(super) fn begin(locks: &LockSession) -> Transaction {
+    let mut txn = locks.begin(TxnOptions::default());
+    txn.start_statement();
+    txn
+}
+
+/// Keeps other changes of the table's definition out, readers and writers not.
+struct TableHold<'l> {
+    locks: &'l LockSession,
+    table: LockObject,
+}
+
+impl TableHold<'_> {
+    const MODE: TableMode = TableMode::ShareUpdateExclusive;
+
+    async fn take<'l>(
+        job: &Job,
+        locks: &'l LockSession,
+        patience: Option<Duration>,
+    ) -> Result<TableHold<'l>> {
+        let (table, wait) = (table_of(&job.record.lock()), WaitPolicy::Wait { timeout: patience });
+        locks.lock(table, TableHold::MODE, LockScope::Session, wait).await.map_err(txn_error)?;
+        Ok(TableHold { locks, table })
+    }
+}
+
+impl Drop for TableHold<'_> {
+    fn drop(&mut self) {
+        self.locks.unlock(self.table, TableHold::MODE);
+    }
+}
+
+pub(super) fn table_of(record: &JobRecord) -> LockObject {
+    LockObject::Table { database: record.database.0, table: record.table.0 }
+}
+
+/// Waits for the end of those who may change rows and do not know the index: they hold locks of the table that they
+/// took before they looked at its definition.
+async fn await_writers(job: &Job, locks: &LockSession, patience: Option<Duration>) -> Result<()> {
+    job.progress.lock().phase = Phase::AwaitingWriters;
+    let tell = |holders| job.progress.lock().holders = holders;
+    let table = table_of(&job.record.lock());
+    locks.await_holders(table, TableMode::Share, patience, tell).await.map_err(txn_error)?;
+    job.is_kept.store(true, Ordering::Release);
+    Ok(())
+}
+
+/// What the job builds has gone meanwhile, or its table has.
+pub(super) fn dropped(job: &Job) -> SqlError {
+    let message = match job.record() {
+        JobRecord { kind: JobKind::Index, id, .. } => {
+            format!("index with OID {id} was dropped while it was being built")
+        }
+        JobRecord { table, .. } => format!("table with OID {table} was dropped while it was being altered"),
+    };
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+}

@@ -1,0 +1,17 @@
+//! Statements that change the catalog.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `ddl` | CREATE, ALTER, DROP, GRANT and the like |
+//! | `jobs` | online schema changes, which run beside writers and survive a restart |
+
+pub mod ddl;
+pub mod jobs;
+
+use sql_bind::{bind, info, log, pgcatalog, shared};
+use sql_catalog::{cancel, catalog, ir, privilege, settings, txn_error};
+use sql_exec::{exec, node};
+use sql_functions as kernels;
+use sql_plan::{expr, plan, table};
+use sql_syntax::{self as parse, words};
+use sql_types::{Oid, Result, SqlError, SqlState, oid, quote, registry, types};

@@ -1,0 +1,175 @@
+//! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column` and of each `group` of columns
+//! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
+//!
+//! The statement reads every row. What runs by itself (`automatic`) reads only `stretches` of a large table.
+
+pub mod automatic;
+mod column;
+mod group;
+mod sample;
+mod stretches;
+
+use crate::cancel::CancelToken;
+use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, storage_of};
+use crate::node::SqlNode;
+use crate::statistics::{ColumnStatistics, Storage, TableStatistics};
+use crate::table::TableCodec;
+use crate::{Oid, Result, SqlError};
+use column::column_statistics;
+use group::group_statistics;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use sample::{Budget, Sample};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use txn::ReadView;
+
+/// A table up to this size is read whole in about the time that stretches of it take.
+const WHOLE: Budget = Budget { rows: 500_000, bytes: 64 << 20 };
+/// How far a count of the rows may be from their estimate and still be believed.
+const BELIEVED: f64 = 0.1;
+
+/// How much of a table is read.
+#[derive(Clone, Copy)]
+enum Extent {
+    All,
+    /// `counted`: its rows by the counters, which miss changes before the node began to lead.
+    Bounded {
+        counted: u64,
+    },
+}
+
+/// Gathers the statistics of a table, as `view` shows it, and keeps them; also those of the partitions below it that are
+/// `wanted`. Answers these tables with their rows.
+pub async fn analyze(
+    node: &Arc<SqlNode>,
+    catalog: &CatalogSnapshot,
+    table: Oid,
+    wanted: &(dyn Fn(Oid) -> bool + Sync),
+    view: ReadView,
+    cancel: CancelToken,
+) -> Result<Vec<(Oid, i64)>> {
+    let mut pass =
+        Pass { node, catalog, wanted, extent: Extent::All, view: view.pinned(), cancel, done: vec![] };
+    pass.gather(&TableCodec::of(catalog, table)?.table).await?;
+    Ok(pass.done)
+}
+
+struct Pass<'p> {
+    node: &'p Arc<SqlNode>,
+    catalog: &'p CatalogSnapshot,
+    wanted: &'p (dyn Fn(Oid) -> bool + Sync),
+    extent: Extent,
+    view: ReadView,
+    cancel: CancelToken,
+    done: Vec<(Oid, i64)>,
+}
+
+impl Pass<'_> {
+    /// The sample of a table, or of all its partitions.
+    async fn gather(&mut self, table: &TableDescriptor) -> Result<Sample> {
+        let catalog = self.catalog;
+        let mut sample = self.read(table.oid, self.extent).await?;
+        let partitions: Vec<&TableDescriptor> = catalog.children(table.oid).filter(is_partition).collect();
+        for partition in partitions {
+            let below = Box::pin(self.gather(partition)).await?;
+            sample.add(&below, &ColumnMap::between(table, partition)?);
+        }
+        if !(self.wanted)(table.oid) {
+            return Ok(sample);
+        }
+        let with_heirs = self.with_heirs(table, &sample).await?;
+        let codec = TableCodec::of(catalog, table.oid)?;
+        let bytes = stretches::bytes_of(&self.view, storage_of(table)).await?;
+        let (sample, mut statistics) = aside(move || {
+            let statistics = statistics_of(&codec, &mut sample, with_heirs);
+            Ok((sample, statistics))
+        })
+        .await?;
+        statistics.storage = Some(Storage { id: table.storage_id, bytes });
+        statistics.read_at = Some(self.view.ts());
+        self.done.push((table.oid, statistics.rows as i64));
+        self.node.statistics.put(&self.node.db, table, statistics).await?;
+        Ok(sample)
+    }
+
+    /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is kept.
+    async fn with_heirs(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
+        if table.partitioned.is_some() || !self.catalog.heads_family(table) {
+            return Ok(None);
+        }
+        let mut all = own.clone();
+        let extent = match self.extent {
+            Extent::All => Extent::All,
+            Extent::Bounded { .. } => Extent::Bounded { counted: 0 },
+        };
+        for heir in self.catalog.family(table.oid).into_iter().skip(1) {
+            if heir.schema == table.schema || !self.catalog.is_temporary(heir.schema) {
+                all.add(&self.read(heir.oid, extent).await?, &ColumnMap::between(table, heir)?);
+            }
+        }
+        Ok(Some(all))
+    }
+
+    async fn read(&self, table: Oid, extent: Extent) -> Result<Sample> {
+        let (codec, view, cancel) = (TableCodec::of(self.catalog, table)?, &self.view, &self.cancel);
+        cancel.check()?;
+        // The same rows give the same statistics, and so the same plans.
+        let random = || StdRng::seed_from_u64(seed_of(&codec.table.name));
+        let (budget, counted) = match extent {
+            Extent::All => (None, 0),
+            Extent::Bounded { counted } => (Some(WHOLE), counted),
+        };
+        if counted <= WHOLE.rows
+            && let Some(sample) = Sample::of_all(&codec, view, budget, random(), cancel).await?
+        {
+            return Ok(sample);
+        }
+        let mut sample = stretches::sample(&codec, view, random(), cancel).await?;
+        if counted.abs_diff(sample.rows) as f64 <= BELIEVED * sample.rows as f64 {
+            sample.rows = counted;
+        }
+        Ok(sample)
+    }
+}
+
+/// Partitions of one table must not draw the same numbers.
+fn seed_of(name: &str) -> u64 {
+    name.bytes().fold(0, |seed: u64, byte| seed.wrapping_mul(257).wrapping_add(u64::from(byte)))
+}
+
+fn is_partition(table: &&TableDescriptor) -> bool {
+    table.partition.is_some()
+}
+
+async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
+}
+
+/// `option`: the one by which a column's owner tells its distinct values.
+fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap<i16, ColumnStatistics> {
+    let (rows, kept) = (sample.rows, sample.kept());
+    let mut columns = BTreeMap::new();
+    for column in codec.table.live_columns().filter(|_| !kept.is_empty()) {
+        let at = column.number as usize - 1;
+        let mut statistics = column_statistics(codec.column_type(at), at, kept, rows);
+        let told = column.options.iter().find(|(name, _)| name == option);
+        let told = told.and_then(|(_, count)| count.parse::<f64>().ok()).filter(|count| *count != 0.0);
+        statistics.distinct = told.unwrap_or(statistics.distinct);
+        columns.insert(column.number, statistics);
+    }
+    columns
+}
+
+fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_heirs: Option<Sample>) -> TableStatistics {
+    const INHERITED: &str = "n_distinct_inherited";
+    let inherited = with_heirs.map(|mut all| columns_of(codec, &mut all, INHERITED)).unwrap_or_default();
+    let own = if codec.table.partitioned.is_some() { INHERITED } else { "n_distinct" };
+    let columns = columns_of(codec, sample, own);
+    let (rows, kept) = (sample.rows, sample.kept());
+    let asked = codec.table.statistics.iter();
+    let groups = asked.filter_map(|asked| Some((asked.oid.0, group_statistics(codec, asked, kept, rows)?)));
+    TableStatistics { rows: rows as f64, columns, inherited, groups: groups.collect(), ..Default::default() }
+}

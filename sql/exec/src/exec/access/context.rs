@@ -1,0 +1,51 @@
+//! What an executor gets from the session: the open transaction, the catalog it sees, cancellation.
+
+use super::Runner;
+use super::transaction::TxnHandle;
+use crate::cancel::CancelToken;
+use crate::error::Notice;
+use crate::expr::{CallContext, DomainRules, EvalContext};
+use crate::info::SessionInfo;
+use crate::node::SqlNode;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+use std::sync::Arc;
+
+/// Everything one statement's execution may use.
+pub struct ExecContext<'a> {
+    pub node: &'a Arc<SqlNode>,
+    pub txn: &'a mut TxnHandle,
+    pub info: &'a Arc<SessionInfo>,
+    pub cancel: &'a CancelToken,
+    pub notices: &'a mut Vec<Notice>,
+    /// How many functions of the user are running inside each other.
+    pub depth: u16,
+    pub runner: &'static dyn Runner,
+}
+
+impl ExecContext<'_> {
+    /// For kernels: the session and the catalog as this statement sees it.
+    pub fn call(&self) -> CallContext<'_> {
+        CallContext::new(self.info, self.txn.catalog().snapshot())
+    }
+
+    /// Takes over the notices of functions that have run inside of expressions.
+    pub fn take_notices(&mut self) {
+        self.info.effects.take_notices(self.notices);
+    }
+
+    pub fn notice(&mut self, error: SqlError) {
+        self.notices.push(Notice { severity: "NOTICE", error });
+    }
+
+    pub fn warning(&mut self, error: SqlError) {
+        self.notices.push(Notice { severity: "WARNING", error });
+    }
+}
+
+/// 23502 or 23514 for a value that a domain does not have.
+pub fn check_domain(domain: Option<Oid>, value: &Datum, cx: &ExecContext<'_>) -> Result<()> {
+    let Some(domain) = domain else { return Ok(()) };
+    let rules = DomainRules::of(cx.txn.catalog().snapshot(), domain)?;
+    rules.check(&EvalContext { call: cx.call(), params: &[] }, value)
+}

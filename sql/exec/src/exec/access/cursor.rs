@@ -1,0 +1,290 @@
+//! A cursor: a query under way at the snapshot of its opening, and a position among its rows. It reads no further than it is
+//! moved, and keeps rows only to go back to them.
+
+use super::scroll::{CursorRows, Forward};
+use super::transaction::OuterStatement;
+use super::{ExecContext, Progress, RowSink, Running};
+use crate::info::kept::Kept;
+use crate::info::opened::{CursorState, cannot_run};
+use crate::node::SqlNode;
+use crate::parse::FetchDirection;
+use crate::plan::{Plan, PlanKind};
+use crate::types::{Datum, RowShape};
+use crate::{Oid, Result, SqlError};
+use std::sync::Arc;
+use txn::TableMode;
+
+pub struct Cursor {
+    /// Empty for that of a loop.
+    name: String,
+    /// The fields of its rows.
+    pub shape: Arc<RowShape>,
+    plan: Arc<Plan>,
+    params: Vec<Datum>,
+    /// Tables whose rows' keys stand behind the columns of each row.
+    tables: Vec<Oid>,
+    state: State,
+    /// `None` once no row will be read any more.
+    snapshot: Option<OuterStatement>,
+    back: Back,
+    /// Whether `rows` has all that were read; otherwise only its position counts.
+    keeps: bool,
+    rows: CursorRows,
+}
+
+enum State {
+    Running(Box<dyn Running>),
+    Done,
+    Failed,
+}
+
+/// How a cursor gets to rows that it has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Back {
+    Never,
+    /// It keeps them.
+    Kept,
+    /// It reads them again, and keeps them from then on.
+    Again,
+}
+
+impl Back {
+    /// For SCROLL, NO SCROLL or neither. Without a word only rows that come in the order of their keys can be read again: others
+    /// go `otherwise`.
+    pub fn of(scroll: Option<bool>, plan: &Plan, otherwise: Back) -> Back {
+        match (scroll, &plan.kind) {
+            (Some(true), _) => Back::Kept,
+            (Some(false), _) => Back::Never,
+            _ if !only_reads(plan) => Back::Never,
+            (None, PlanKind::Select(_) | PlanKind::Family(_)) => Back::Again,
+            (None, _) => otherwise,
+        }
+    }
+}
+
+/// Whether a plan is of a query that changes and locks nothing.
+pub fn only_reads(plan: &Plan) -> bool {
+    is_query(plan) && plan.locks.tables.iter().all(|table| table.mode == TableMode::AccessShare)
+}
+
+/// Whether a plan may stop before its last row.
+pub fn is_query(plan: &Plan) -> bool {
+    matches!(
+        plan.kind,
+        PlanKind::Select(_)
+            | PlanKind::Family(_)
+            | PlanKind::Nested(_)
+            | PlanKind::Batch(_)
+            | PlanKind::Call(_)
+    )
+}
+
+impl Cursor {
+    /// At the snapshot of the running statement. `tables`: those whose keys the plan adds.
+    pub fn open(
+        (name, shape): (&str, Arc<RowShape>),
+        (plan, tables): (Arc<Plan>, Vec<Oid>),
+        params: Vec<Datum>,
+        back: Back,
+        cx: &mut ExecContext<'_>,
+    ) -> Box<Cursor> {
+        cx.txn.ensure_statement(cx.node);
+        let cursor = Cursor {
+            name: name.to_owned(),
+            shape,
+            state: State::Running(cx.runner.start(&plan, params.clone())),
+            plan,
+            params,
+            tables,
+            snapshot: Some(cx.txn.outer_statement()),
+            back,
+            keeps: back == Back::Kept,
+            rows: CursorRows::default(),
+        };
+        cursor.place(cx, None);
+        Box::new(cursor)
+    }
+
+    /// Takes the cursor of a name from the session; `bring_back` has to follow.
+    pub fn take(kept: &Kept, name: &str) -> Result<Box<Cursor>> {
+        Cursor::of_state(kept.take_cursor(name)?)
+    }
+
+    pub fn of_state(state: CursorState) -> Result<Box<Cursor>> {
+        state.downcast().map_err(|_| SqlError::internal("a cursor that is none"))
+    }
+
+    pub fn bring_back(self: Box<Cursor>, kept: &Kept) {
+        kept.return_cursor(&self.name.clone(), self);
+    }
+
+    pub fn is_scrollable(&self) -> bool {
+        self.back != Back::Never
+    }
+
+    /// From its first row on it keeps what it reads, to outlive its transaction.
+    pub fn hold(&mut self) {
+        self.keeps = true;
+    }
+
+    /// Tells WHERE CURRENT OF of the row that it stands on.
+    fn place(&self, cx: &ExecContext<'_>, row: Option<&[Datum]>) {
+        if !self.name.is_empty() {
+            let keys = row.map(|row| &row[row.len() - self.tables.len()..]);
+            cx.info.locks.identity.place_cursor(&self.name, &self.tables, keys);
+        }
+    }
+
+    /// What a move is to `pass`; `None`: it is one to `scroll`. 55000 for one that it cannot make.
+    pub fn passes(&self, direction: FetchDirection) -> Result<Option<Forward>> {
+        match self.rows.forward(direction) {
+            Err(refused) if self.back == Back::Never => Err(refused),
+            forward => Ok(forward.ok().filter(|_| !self.keeps)),
+        }
+    }
+
+    /// Moves on by `most` rows at most, which go to the sink if there is one; how many it were.
+    pub async fn pass(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        most: Option<u64>,
+        sink: Option<&mut dyn RowSink>,
+    ) -> Result<(u64, Progress)> {
+        let was_behind = matches!(self.state, State::Done) && self.rows.is_behind;
+        let mut passed = Passed { sink, rows: 0, keys: self.tables.len(), last: vec![] };
+        let progress = self.read(cx, most, &mut passed).await?;
+        let is_behind = matches!(progress, Progress::Done(_)) && most.is_none_or(|most| passed.rows < most);
+        if passed.rows > 0 || is_behind {
+            self.place(cx, Some(&passed.last[..]).filter(|_| !is_behind));
+        }
+        self.rows.position += passed.rows as usize + usize::from(is_behind && !was_behind);
+        self.rows.is_behind = is_behind;
+        Ok((passed.rows, progress))
+    }
+
+    /// Moves among rows that it keeps; those on its way.
+    pub async fn scroll(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        direction: FetchDirection,
+    ) -> Result<Vec<Vec<Datum>>> {
+        if !self.keeps && !matches!(self.state, State::Failed) {
+            self.state = State::Running(cx.runner.start(&self.plan, self.params.clone()));
+            self.keeps = true;
+        }
+        self.fill(cx, self.rows.needed(direction).max(self.rows.position)).await?;
+        let mut rows = self.rows.scroll(direction);
+        self.place(cx, self.rows.row().map(Vec::as_slice));
+        rows.iter_mut().for_each(|row| row.truncate(row.len() - self.tables.len()));
+        Ok(rows)
+    }
+
+    /// Any move; its rows go to a sink that is never full.
+    pub async fn fetch(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        direction: FetchDirection,
+        sink: &mut dyn RowSink,
+    ) -> Result<()> {
+        let Some(Forward { skip, take }) = self.passes(direction)? else {
+            return self.scroll(cx, direction).await?.iter().try_for_each(|row| sink.row(row));
+        };
+        if skip > 0 {
+            self.pass(cx, Some(skip), None).await?;
+        }
+        self.pass(cx, take, Some(sink)).await.map(drop)
+    }
+
+    /// Reads all rows that are left, and keeps them. One that has kept none so far can only go forward from here.
+    pub async fn read_to_end(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
+        if !std::mem::replace(&mut self.keeps, true) {
+            (self.rows.position, self.back) = (0, Back::Never);
+        }
+        self.fill(cx, usize::MAX).await
+    }
+
+    /// Reads until so many rows are kept, or there are no more.
+    async fn fill(&mut self, cx: &mut ExecContext<'_>, count: usize) -> Result<()> {
+        let mut rows = std::mem::take(&mut self.rows);
+        let mut read = Ok(Progress::Paused);
+        while rows.kept.len() < count && matches!(read, Ok(Progress::Paused | Progress::Suspended)) {
+            let wanted = u64::try_from(count - rows.kept.len()).ok().filter(|_| count != usize::MAX);
+            let node = cx.node;
+            read = self.read(cx, wanted, &mut Keep { rows: &mut rows, node }).await;
+        }
+        self.rows = rows;
+        read.map(drop)
+    }
+
+    /// One call of the query, at its snapshot.
+    async fn read(
+        &mut self,
+        cx: &mut ExecContext<'_>,
+        most: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Progress> {
+        let mut running = match std::mem::replace(&mut self.state, State::Failed) {
+            State::Running(running) => running,
+            State::Failed => return Err(cannot_run(&self.name)),
+            State::Done => {
+                self.state = State::Done;
+                return Ok(Progress::Done(String::new()));
+            }
+        };
+        let around = cx.txn.outer_statement();
+        if let Some(own) = self.snapshot.take() {
+            cx.txn.resume(own);
+        }
+        let progress = running.go_on(cx, most, sink).await;
+        let is_done = matches!(progress, Ok(Progress::Done(_)));
+        self.snapshot =
+            (!is_done || self.back == Back::Again && !self.keeps).then(|| cx.txn.outer_statement());
+        cx.txn.resume(around);
+        if progress.is_ok() {
+            self.state = if is_done { State::Done } else { State::Running(running) };
+        }
+        progress
+    }
+}
+
+struct Keep<'a> {
+    rows: &'a mut CursorRows,
+    node: &'a SqlNode,
+}
+
+impl RowSink for Keep<'_> {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.rows.held.add(&self.node.engine, row)?;
+        self.rows.kept.push(row.to_vec());
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        false
+    }
+}
+
+/// Counts rows on their way, or swallows them. The keys behind their columns stay here.
+struct Passed<'a> {
+    sink: Option<&'a mut dyn RowSink>,
+    rows: u64,
+    /// How many keys there are, and those of the last row.
+    keys: usize,
+    last: Vec<Datum>,
+}
+
+impl RowSink for Passed<'_> {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.rows += 1;
+        let (row, keys) = row.split_at(row.len() - self.keys);
+        self.last = keys.to_vec();
+        match &mut self.sink {
+            Some(sink) => sink.row(row),
+            None => Ok(()),
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.sink.as_ref().is_some_and(|sink| sink.is_full())
+    }
+}

@@ -1,0 +1,53 @@
+//! Runs statements inside of a statement: those of functions, and those that the server runs for itself.
+
+use super::newest::Again;
+use super::sink::AllRows;
+use super::{ExecContext, lock};
+use crate::bind::ParamTypes;
+use crate::ir::OutputColumn;
+use crate::parse::Piece;
+use crate::plan::{Plans, plan_inner};
+use crate::types::Datum;
+use crate::{Result, SqlError};
+use txn::{Access, TxnOptions};
+
+/// What a statement gave.
+pub struct Answered {
+    /// `None`: it is none that gives rows.
+    pub columns: Option<Vec<OutputColumn>>,
+    pub rows: Vec<Vec<Datum>>,
+    /// Rows that it gave or changed.
+    pub count: u64,
+}
+
+/// Runs one statement in the transaction of `cx`, with a snapshot of its own under READ COMMITTED.
+pub async fn run_inner(
+    plans: &Plans,
+    text: &Piece,
+    params: ParamTypes,
+    values: Vec<Datum>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Answered> {
+    let plan = plan_inner(plans, text, params, cx.txn.catalog().shared(), cx.info)?;
+    cx.txn.again = Again::Impossible;
+    lock::lock_tables(cx, &plan).await?;
+    cx.txn.start_statement();
+    let mut rows = AllRows::default();
+    let tag = cx.runner.run_plan(&plan, values, cx, &mut rows).await.map_err(SqlError::past_replanning)?;
+    // Tags of statements with rows end in their number.
+    let count = tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0);
+    Ok(Answered { columns: plan.columns.clone(), rows: rows.0, count })
+}
+
+/// The rows of a query that a function got as text, each a record. It may change nothing.
+pub async fn queried(text: &str, cx: &mut ExecContext<'_>) -> Result<Vec<Datum>> {
+    let (outer, options) = (cx.txn.outer_statement(), cx.txn.options());
+    cx.txn.set_options(TxnOptions { access: Access::ReadOnly, ..options })?;
+    let ran = run_inner(&Plans::default(), &text.into(), ParamTypes::default(), vec![], cx).await;
+    cx.txn.set_options(options)?;
+    cx.txn.resume(outer);
+    let answered = ran?;
+    let columns = answered.columns.ok_or_else(|| SqlError::not_built("a function over what is no query"))?;
+    let row = |row: Vec<Datum>| Datum::record(columns.iter().map(|column| column.ty.oid).zip(row).collect());
+    Ok(answered.rows.into_iter().map(row).collect())
+}

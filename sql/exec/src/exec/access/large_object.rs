@@ -1,0 +1,28 @@
+//! Large objects: bytes under an OID of their own, which transactions read and write in pieces.
+//!
+//! The way of `\lo_import`: libpq asks for `lo_creat`, `lo_open` and many `lowrite`, one function call a message.
+//! - `functions`: those calls, as the executor runs them. `open`: descriptors, which last as long as their transaction.
+//! - `bytes`: a piece read, written or cut off, page by page.
+//! - `store`: where owners, pages and comments are kept.
+//! - `shown`: the catalogs over them.
+//!
+//! Who may have them, and COMMENT and ALTER, are in `ddl::large_object`.
+
+mod bytes;
+mod functions;
+mod open;
+mod shown;
+pub mod store;
+
+pub use functions::call;
+pub(crate) use open::{OpenObjects, Since};
+pub use shown::rows;
+
+use crate::{Oid, SqlError, SqlState};
+
+/// `pg_largeobject`, by which comments on large objects are told from others.
+pub(crate) const PG_LARGEOBJECT: Oid = Oid(2613);
+
+pub fn missing(object: Oid) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("large object {object} does not exist"))
+}

@@ -1,0 +1,109 @@
+//! Going on to the newest definitions in the middle of a transaction.
+//!
+//! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a family
+//! may need them while it runs: its rows may be in a member that has come since.
+
+use super::ExecContext;
+use super::lock::{await_definition, lock_tables};
+use crate::catalog::CatalogSnapshot;
+use crate::node::SqlNode;
+use crate::plan::Plan;
+use crate::{Result, SqlError};
+use std::sync::Arc;
+use storage::Ts;
+use txn::Isolation;
+
+/// Whether the running statement can begin again, with a new snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Again {
+    /// It has changed a row or run a function, or its transaction keeps its snapshot.
+    Impossible,
+    Possible,
+    /// It is about to.
+    Asked,
+}
+
+impl Again {
+    /// Of a statement that has done nothing yet.
+    pub fn at_start(plan: &Plan, isolation: Isolation) -> Again {
+        if isolation.keeps_snapshot() || plan.locks.leaves_trace {
+            Again::Impossible
+        } else {
+            Again::Possible
+        }
+    }
+
+    /// When its first call has ended: whether it wants to begin again.
+    pub fn end(&mut self) -> bool {
+        std::mem::replace(self, Again::Impossible) == Again::Asked
+    }
+
+    /// The statement has waited for a member of a family, after it took its snapshot. It begins again if it can, with
+    /// the lock, to see what it has waited for.
+    pub(crate) fn after_waiting(&mut self) -> Result<()> {
+        if *self != Again::Possible {
+            return Ok(());
+        }
+        *self = Again::Asked;
+        Err(SqlError::schema_changed())
+    }
+
+    /// An error of a statement that has begun, as the session is to see it.
+    pub fn passed_on(self, error: SqlError) -> SqlError {
+        if self == Again::Asked { error } else { error.past_replanning() }
+    }
+}
+
+/// Whether the families that a plan names may have other members by now.
+pub fn may_miss_members(plan: &Plan, node: &SqlNode) -> bool {
+    plan.locks.names_family && !node.catalog.is_unchanged_since(plan.catalog.version)
+}
+
+/// Gives the transaction a catalog with all members of the families that a plan names and has locked; `true`: it is newer
+/// than the plan's.
+pub async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+    if cx.txn.options().isolation.keeps_snapshot() {
+        return Ok(false);
+    }
+    for table in &plan.locks.tables {
+        await_definition(cx, table.object()).await?;
+    }
+    Ok(newer_than(plan.catalog.version, cx).is_some())
+}
+
+/// Locks the tables of a statement inside of another; `true`: the transaction has a newer catalog than the plan then.
+pub async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+    lock_tables(cx, plan).await?;
+    if may_miss_members(plan, cx.node) { learn_members(plan, cx).await } else { Ok(follow_catalog(cx)) }
+}
+
+/// Gives a READ COMMITTED transaction the definitions that others have committed; `false`: there are none.
+pub fn follow_catalog(cx: &mut ExecContext<'_>) -> bool {
+    let known = cx.txn.catalog().snapshot().version;
+    !cx.txn.options().isolation.keeps_snapshot()
+        && cx.node.catalog.last_published() > known.0
+        && newer_than(known, cx).is_some()
+}
+
+/// The newest catalog, of which the caller knows that it is newer than `known`. A transaction that keeps its snapshot has
+/// no other: 40001.
+pub(crate) async fn catch_up(known: Ts, cx: &mut ExecContext<'_>) -> Result<Arc<CatalogSnapshot>> {
+    if cx.txn.options().isolation.keeps_snapshot() || !cx.node.catalog.await_newer(known).await {
+        return Err(SqlError::schema_changed());
+    }
+    newer_than(known, cx).ok_or_else(SqlError::schema_changed)
+}
+
+fn newer_than(known: Ts, cx: &mut ExecContext<'_>) -> Option<Arc<CatalogSnapshot>> {
+    renew(cx);
+    Some(cx.txn.catalog().shared().clone()).filter(|catalog| catalog.version > known)
+}
+
+/// Gives the transaction the newest catalog, under its own changes.
+pub fn renew(cx: &mut ExecContext<'_>) {
+    let own = cx.txn.catalog().snapshot();
+    if let Some(newest) = cx.node.catalog.snapshot(own.database).filter(|newest| newest.version > own.version)
+    {
+        cx.txn.catalog_mut().rebase(newest);
+    }
+}

@@ -1,0 +1,37 @@
+//! Where a query is to run: here, or on a follower (`phantom.read_from`).
+
+use super::ExecContext;
+use crate::Result;
+use crate::plan::{Plan, PlanKind, may_be_short, rows_of};
+use crate::settings::ReadFrom;
+
+/// Rows of its tables from which a query counts as large: the way to a follower is little beside reading them.
+const LARGE: f64 = 50_000.0;
+
+/// Whether a query that is about to begin is one for a follower.
+pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+    let Some(portable) = plan.portable.as_ref().filter(|portable| portable.binds_alike(cx.info)) else {
+        return Ok(false);
+    };
+    // Own writes and definitions, and those of the past, are in this process alone.
+    if !cx.txn.is_untouched() || plan.catalog.local_version != 0 || !cx.node.options.cluster.has_follower() {
+        return Ok(false);
+    }
+    let (view, statistics) = (cx.txn.view(cx.node), &cx.node.statistics);
+    if view.remembers_reads() || view.ts() < plan.catalog.version {
+        return Ok(false);
+    }
+    match (cx.info.read_from, &plan.kind) {
+        (ReadFrom::Follower, _) => Ok(true),
+        (ReadFrom::Any, PlanKind::Nested(nested))
+            if may_be_short(nested, &plan.catalog, &view, statistics)? =>
+        {
+            Ok(false)
+        }
+        (ReadFrom::Any, PlanKind::Nested(_) | PlanKind::Batch(_)) => {
+            let rows = portable.tables.iter().map(|table| rows_of(statistics, &view, table));
+            Ok(rows.sum::<Result<f64>>()? >= LARGE)
+        }
+        (ReadFrom::Any | ReadFrom::Leader, _) => Ok(false),
+    }
+}

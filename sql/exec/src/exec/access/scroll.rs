@@ -1,0 +1,110 @@
+//! Rows that a cursor keeps, and its position among them.
+
+use crate::Result;
+use crate::parse::FetchDirection;
+use crate::resources::HeldRows;
+use crate::types::Datum;
+use crate::{SqlError, SqlState};
+
+/// What a FETCH has to do on a cursor that only moves forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Forward {
+    /// Rows to pass over first.
+    pub skip: u64,
+    /// Rows to hand out; `None`: all.
+    pub take: Option<u64>,
+}
+
+/// Positions count rows from 1; 0 is before the first, one past the last is after.
+#[derive(Default)]
+pub(crate) struct CursorRows {
+    pub kept: Vec<Vec<Datum>>,
+    /// Their memory.
+    pub held: HeldRows,
+    pub position: usize,
+    /// Of one that keeps no rows: it has gone past the last.
+    pub(crate) is_behind: bool,
+}
+
+impl CursorRows {
+    /// How many rows have to be kept before `scroll`, as far as there are any; `usize::MAX`: all.
+    pub(crate) fn needed(&self, direction: FetchDirection) -> usize {
+        let count = |n: i64| usize::try_from(n.max(0)).unwrap_or(usize::MAX);
+        match direction {
+            FetchDirection::Forward(None) | FetchDirection::Absolute(..0) => usize::MAX,
+            FetchDirection::Absolute(n) => count(n),
+            FetchDirection::Forward(Some(n)) | FetchDirection::Relative(n) => {
+                self.position.saturating_add(count(n))
+            }
+            FetchDirection::Backward(Some(n)) => self.position.saturating_add(count(n.saturating_neg())),
+            FetchDirection::Backward(None) => 0,
+        }
+    }
+
+    /// The row that a scrolling cursor is on.
+    pub(crate) fn row(&self) -> Option<&Vec<Datum>> {
+        self.position.checked_sub(1).and_then(|at| self.kept.get(at))
+    }
+
+    /// The part of a FETCH that a forward-only cursor can do; 55000 for the rest.
+    pub(crate) fn forward(&self, direction: FetchDirection) -> Result<Forward> {
+        let refused = || {
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward")
+                .with_hint("Declare it with SCROLL option to enable backward scan.")
+        };
+        let one = |skip: u64| Ok(Forward { skip, take: Some(1) });
+        match direction {
+            FetchDirection::Forward(None) => Ok(Forward { skip: 0, take: None }),
+            FetchDirection::Forward(Some(n)) if n > 0 => Ok(Forward { skip: 0, take: Some(n as u64) }),
+            FetchDirection::Relative(n) if n > 0 => one(n as u64 - 1),
+            FetchDirection::Absolute(n) if n > 0 && n as u64 > self.position as u64 => {
+                one(n as u64 - 1 - self.position as u64)
+            }
+            _ => Err(refused()),
+        }
+    }
+
+    /// The rows of a FETCH on a cursor that keeps its rows; moves the position.
+    pub(crate) fn scroll(&mut self, direction: FetchDirection) -> Vec<Vec<Datum>> {
+        let at = self.position as i64;
+        match direction {
+            FetchDirection::Forward(Some(0)) | FetchDirection::Backward(Some(0)) => self.current(),
+            FetchDirection::Relative(0) => self.current(),
+            FetchDirection::Forward(Some(n)) if n < 0 => self.backward(Some(n.unsigned_abs())),
+            FetchDirection::Backward(Some(n)) if n < 0 => self.ahead(Some(n.unsigned_abs())),
+            FetchDirection::Forward(n) => self.ahead(n.map(|n| n as u64)),
+            FetchDirection::Backward(n) => self.backward(n.map(|n| n as u64)),
+            FetchDirection::Absolute(n) if n >= 0 => self.jump(n),
+            FetchDirection::Absolute(n) => self.jump((self.kept.len() as i64 + 1).saturating_add(n)),
+            FetchDirection::Relative(n) => self.jump(at.saturating_add(n)),
+        }
+    }
+
+    fn current(&self) -> Vec<Vec<Datum>> {
+        self.row().cloned().into_iter().collect()
+    }
+
+    fn ahead(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
+        let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
+        let end = self.position.saturating_add(count);
+        let from = self.position.min(self.kept.len());
+        let to = end.min(self.kept.len());
+        self.position = if to < end { self.kept.len() + 1 } else { end };
+        self.kept[from..to].to_vec()
+    }
+
+    fn backward(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
+        let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
+        let to = self.position.saturating_sub(1);
+        let from = to.saturating_sub(count);
+        let rows = self.kept[from..to].iter().rev().cloned().collect();
+        self.position = self.position.saturating_sub(count);
+        rows
+    }
+
+    fn jump(&mut self, to: i64) -> Vec<Vec<Datum>> {
+        let to = usize::try_from(to.max(0)).unwrap_or(usize::MAX - 1);
+        self.position = to.min(self.kept.len() + 1);
+        self.current()
+    }
+}

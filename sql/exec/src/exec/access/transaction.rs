@@ -1,0 +1,521 @@
+//! One transaction of a session as executors see it: its snapshots, savepoints and commit.
+
+use super::Caller;
+use super::deferred::ConstraintState;
+use super::large_object::{OpenObjects, Since};
+use super::newest::Again;
+use super::tally::{Lasting, Tally};
+use crate::catalog::store::{descriptor_key, name_key};
+use crate::catalog::{CatalogSnapshot, TxnCatalog};
+use crate::info::locks::SessionLocks;
+use crate::log::audit::{Audit, Outcome};
+use crate::node::{Published, SqlNode};
+use crate::plan::TableUse;
+use crate::shared::{JobRecord, RunningXid, XidStatus};
+use crate::{Oid, Result, SqlError, SqlState};
+use bytes::Bytes;
+use smallvec::SmallVec;
+use std::sync::Arc;
+use storage::Ts;
+use txn::{Access, Lookup, ReadView, SavepointId, TableMode, ToTheEnd, Transaction, TxnOptions};
+
+/// Bytes of writes that commit in moments.
+const FEW_WRITES: usize = 256 << 10;
+
+/// Whether a change of definitions happens at once.
+#[derive(Clone, Debug, Default)]
+pub enum Steps {
+    /// With the commit of the transaction, as everything else in it.
+    #[default]
+    One,
+    /// The statement is alone in its transaction: it may leave work for after the commit.
+    Several,
+    /// It does: these jobs, whose rows the transaction writes.
+    Begun(Vec<JobRecord>),
+}
+
+/// One transaction of a session, as executors see it. A transaction handle of the store is opened
+/// by the first statement that needs one: an autocommit read never does.
+pub struct TxnHandle {
+    open: Option<Box<Transaction>>,
+    options: TxnOptions,
+    catalog: TxnCatalog,
+    view: Option<ReadView>,
+    /// Tables whose definition cannot change before the transaction ends, and when it changed last.
+    pinned: SmallVec<[(Oid, Ts); 4]>,
+    /// When constraints are checked, and what waits for the end.
+    pub constraints: ConstraintState,
+    /// Tables that statements have locked, how strongly, and the newest version of the catalog when they got the lock.
+    locked: SmallVec<[(Oid, TableMode, Ts); 4]>,
+    /// Whether the body that runs may end the transaction.
+    pub may_end: MayEnd,
+    /// Counts the transactions that bodies have ended.
+    ended: u32,
+    /// New rows that others wait for, beside those that their unique keys lock.
+    pub(crate) published: Option<Published>,
+    locks: Arc<SessionLocks>,
+    pub steps: Steps,
+    pub(crate) large_objects: OpenObjects,
+    pub audit: Audit,
+    pub tally: Tally,
+    pub again: Again,
+    /// The bodies around the running statement, the outermost first.
+    pub callers: Vec<Caller>,
+    /// The tables of the modifications that are under way, the innermost last. Their triggers may not redefine them.
+    pub changing: SmallVec<[Oid; 2]>,
+}
+
+/// A place to roll back to.
+pub struct Savepoint {
+    id: SavepointId,
+    catalog: TxnCatalog,
+    constraints: ConstraintState,
+    /// Tables that were pinned and locked by then.
+    pinned: usize,
+    locked: usize,
+    /// Among the session's advisory locks.
+    locks: usize,
+    large_objects: Since,
+    audit: usize,
+    tally: Vec<Lasting>,
+    changing: usize,
+}
+
+/// What a statement sees, while statements of functions and triggers run inside of it.
+pub struct OuterStatement {
+    /// Of which transaction it is.
+    ended: u32,
+    running: Option<txn::Statement>,
+    view: Option<ReadView>,
+}
+
+impl TxnHandle {
+    pub fn new(options: TxnOptions, catalog: Arc<CatalogSnapshot>, locks: Arc<SessionLocks>) -> TxnHandle {
+        TxnHandle {
+            open: None,
+            options,
+            catalog: TxnCatalog::new(catalog),
+            view: None,
+            pinned: SmallVec::new(),
+            constraints: ConstraintState::default(),
+            locked: SmallVec::new(),
+            may_end: MayEnd::No,
+            ended: 0,
+            published: None,
+            locks,
+            steps: Steps::One,
+            large_objects: OpenObjects::default(),
+            audit: Audit::default(),
+            tally: Tally::default(),
+            again: Again::Impossible,
+            callers: Vec::new(),
+            changing: SmallVec::new(),
+        }
+    }
+
+    pub fn options(&self) -> TxnOptions {
+        self.options
+    }
+
+    /// Changes isolation or access before the first query.
+    pub fn set_options(&mut self, options: TxnOptions) -> Result<()> {
+        if let Some(txn) = &mut self.open {
+            txn.set_isolation(options.isolation);
+            txn.set_access(options.access);
+        }
+        if self.open.as_ref().is_some_and(|txn| txn.isolation() != options.isolation) {
+            return Err(SqlError::new(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "SET TRANSACTION ISOLATION LEVEL must be called before any query",
+            ));
+        }
+        self.options = options;
+        Ok(())
+    }
+
+    /// Begins a statement: under READ COMMITTED it gets a snapshot of its own.
+    pub fn start_statement(&mut self) {
+        self.view = None;
+        if let Some(txn) = &mut self.open {
+            txn.start_statement();
+        }
+    }
+
+    /// Goes on with the snapshot of a statement, though a lock has opened the store's transaction since.
+    pub fn keep_snapshot(&mut self, outer: OuterStatement) {
+        if !self.has_statement() {
+            self.start_statement();
+            self.view = outer.view;
+        }
+    }
+
+    /// Whether there is a running statement whose snapshot others can share.
+    fn has_statement(&self) -> bool {
+        self.open.as_ref().is_none_or(|txn| txn.running_statement().is_some())
+    }
+
+    /// Lets the store's transaction have a running statement, which `outer_statement` can keep.
+    pub(crate) fn ensure_statement(&mut self, node: &SqlNode) {
+        self.open(node);
+        if !self.has_statement() {
+            self.start_statement();
+        }
+    }
+
+    /// To be called before others run inside of the running statement.
+    pub fn outer_statement(&self) -> OuterStatement {
+        let running = self.open.as_ref().and_then(|txn| txn.running_statement());
+        OuterStatement { ended: self.ended, running, view: self.view.clone() }
+    }
+
+    /// Goes on with the statement around those that have ended.
+    pub fn resume(&mut self, outer: OuterStatement) {
+        if outer.ended != self.ended {
+            return;
+        }
+        if let (Some(txn), Some(running)) = (&mut self.open, outer.running) {
+            txn.resume_statement(running);
+            self.view = outer.view;
+        } else if outer.view.is_some() {
+            // It has read without the store's transaction.
+            self.view = outer.view;
+        }
+    }
+
+    /// The transaction reads at a snapshot from elsewhere. To be called before anything else.
+    pub fn read_at(&mut self, node: &SqlNode, ts: Ts) -> Result<()> {
+        self.begin(node).read_at(ts).map_err(crate::txn_error)?;
+        self.locks.identity.reads_at(ts, None);
+        Ok(())
+    }
+
+    /// Opens the store's transaction now, so that its snapshot lasts over statements.
+    pub fn open(&mut self, node: &SqlNode) -> &mut Transaction {
+        if self.open.is_none() {
+            if self.options.isolation.keeps_snapshot() {
+                // Asked before the snapshot is taken: what has ended by now is seen.
+                let sees = node.xids.seen_since(node.xids.ended()).ok();
+                let ts = self.begin(node).start_statement();
+                self.locks.identity.reads_at(ts, sees);
+            } else {
+                self.begin(node).start_statement();
+            }
+        }
+        self.open.as_mut().expect("opened above")
+    }
+
+    /// Opens the store's transaction without a snapshot: for what comes before the first query, locks of
+    /// tables and savepoints.
+    pub fn begin(&mut self, node: &SqlNode) -> &mut Transaction {
+        if self.open.is_none() {
+            self.open = Some(Box::new(self.locks.begin(&node.db, self.options)));
+            self.view = None;
+        }
+        self.open.as_mut().expect("opened above")
+    }
+
+    /// Reads a row by its key, as `view` shows it, in memory: never waits, and makes no view.
+    pub fn read_cached<R>(&mut self, node: &SqlNode, key: &[u8], read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
+        if self.options.isolation.keeps_snapshot() {
+            self.open(node);
+        }
+        match (&self.open, &self.view) {
+            (Some(txn), _) => txn.read_cached(key, read),
+            (None, Some(view)) => node.db.read_cached(key, view.ts(), read),
+            (None, None) => node.db.read_cached(key, node.db.snapshot_ts(), read),
+        }
+    }
+
+    /// The snapshot of the running statement, with the writes of earlier statements.
+    pub fn view(&mut self, node: &SqlNode) -> ReadView {
+        if self.options.isolation.keeps_snapshot() {
+            self.open(node);
+        }
+        let view = self.view.get_or_insert_with(|| match &self.open {
+            Some(txn) => txn.view(),
+            None => node.db.view(node.db.snapshot_ts()),
+        });
+        view.clone()
+    }
+
+    /// The transaction for a write; refuses in a read-only one.
+    pub fn write(&mut self, node: &SqlNode, command: &str) -> Result<&mut Transaction> {
+        self.check_writable(format_args!("{command}"))?;
+        let xid = self.locks.identity.assign(&node.xids)?;
+        let txn = self.open(node);
+        txn.set_tag(xid);
+        Ok(txn)
+    }
+
+    /// Refuses `command` in a read-only transaction.
+    pub fn check_writable(&self, command: std::fmt::Arguments<'_>) -> Result<()> {
+        if self.options.access == Access::ReadOnly {
+            return Err(SqlError::new(
+                SqlState::READ_ONLY_SQL_TRANSACTION,
+                format!("cannot execute {command} in a read-only transaction"),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Under SERIALIZABLE the definitions of the tables that a statement reads must last until the commit:
+    /// a change of the definition can move a table's rows elsewhere.
+    pub fn require_tables(&mut self, node: &SqlNode, tables: &[TableUse]) {
+        let catalog = self.catalog.shared().clone();
+        let txn = self.open(node);
+        let seen = txn.statement_ts();
+        for table in tables {
+            txn.require(descriptor_key(table.database, table.table).into(), seen);
+            // A table that joins a family brings rows, and rewrites the name of its parent.
+            let is_read = matches!(table.mode, TableMode::AccessShare | TableMode::RowShare);
+            let head = catalog.table(table.table).filter(|head| is_read && catalog.heads_family(head));
+            if let Some(Ok(name)) = head.and_then(|head| catalog.get(head.oid)).map(|head| name_key(head)) {
+                txn.require(name.into(), seen);
+            }
+        }
+    }
+
+    /// Locks tables for a statement; `false`: one of them is not free.
+    pub fn try_lock_tables(&mut self, node: &SqlNode, tables: &[TableUse]) -> bool {
+        tables.iter().all(|table| {
+            if self.has_locked(table.table, table.mode) {
+                return true;
+            }
+            let granted = self.begin(node).try_lock_table(table.object(), table.mode);
+            if granted {
+                self.locked.push((table.table, table.mode, Ts(node.catalog.last_published())));
+            }
+            granted
+        })
+    }
+
+    /// The modes of statements contain each other.
+    fn has_locked(&self, table: Oid, mode: TableMode) -> bool {
+        self.locked.iter().any(|(locked, held, _)| *locked == table && *held >= mode)
+    }
+
+    /// If a statement has taken ROW EXCLUSIVE on the table: a version of the catalog that has all the changes of the table
+    /// that concern writers. They are published before their locks are released.
+    pub(crate) fn locked_for_writing_at(&self, table: Oid) -> Option<Ts> {
+        let found =
+            self.locked.iter().find(|(locked, mode, _)| (*locked, *mode) == (table, TableMode::RowExclusive));
+        found.map(|(.., version)| *version)
+    }
+
+    /// The transaction has got a lock that contains `mode`, one of the three that statements take.
+    pub fn note_lock(&mut self, node: &SqlNode, table: Oid, mode: TableMode) {
+        if !self.has_locked(table, mode) {
+            self.locked.push((table, mode, Ts(node.catalog.last_published())));
+        }
+    }
+
+    /// When the definition of a pinned table changed last.
+    pub fn pinned(&self, table: Oid) -> Option<Ts> {
+        self.pinned.iter().find(|(pinned, _)| *pinned == table).map(|(_, changed)| *changed)
+    }
+
+    /// The transaction holds the definition of a table.
+    pub fn pin(&mut self, table: Oid, changed: Ts) {
+        self.pinned.push((table, changed));
+    }
+
+    /// Whether statements have used a table of some kind.
+    pub fn has_used(&self, is_one: impl Fn(Oid) -> bool) -> bool {
+        let pinned = self.pinned.iter().map(|(table, _)| *table);
+        pinned.chain(self.locked.iter().map(|(table, ..)| *table)).any(is_one)
+    }
+
+    pub fn catalog(&self) -> &TxnCatalog {
+        &self.catalog
+    }
+
+    pub fn catalog_mut(&mut self) -> &mut TxnCatalog {
+        &mut self.catalog
+    }
+
+    /// Whether a newer catalog would show other rows at the same snapshot: those of a table that has been read are elsewhere,
+    /// or a copy that was being filled has become the table.
+    pub fn would_lose_rows(&self, newer: &CatalogSnapshot) -> bool {
+        let known = self.catalog.shared();
+        let read = self
+            .locked
+            .iter()
+            .filter(|(_, mode, _)| *mode == TableMode::AccessShare)
+            .map(|(table, ..)| *table);
+        read.chain(known.with_successors())
+            .filter_map(|table| known.table(table).zip(newer.table(table)))
+            .any(|(old, new)| old.storage_id != new.storage_id)
+    }
+
+    /// Replaces the catalog by a newer committed one, under the transaction's own changes.
+    pub fn refresh_catalog(&mut self, catalog: &Arc<CatalogSnapshot>) {
+        let is_other = match self.catalog.changes() {
+            [] => !Arc::ptr_eq(self.catalog.shared(), catalog),
+            _ => catalog.version > self.catalog.snapshot().version,
+        };
+        if is_other {
+            self.catalog.rebase(catalog.clone());
+        }
+    }
+
+    pub fn savepoint(&mut self, node: &SqlNode) -> Savepoint {
+        let id = self.begin(node).savepoint();
+        Savepoint {
+            id,
+            catalog: self.catalog.clone(),
+            constraints: self.constraints.clone(),
+            pinned: self.pinned.len(),
+            locked: self.locked.len(),
+            locks: self.locks.mark(),
+            large_objects: self.large_objects.now(),
+            audit: self.audit.mark(),
+            tally: self.tally.mark(),
+            changing: self.changing.len(),
+        }
+    }
+
+    /// Forgets a savepoint; what came after it stays.
+    pub fn release(&mut self, savepoint: Savepoint) -> Result<()> {
+        match &mut self.open {
+            Some(txn) => txn.release(savepoint.id).map_err(crate::txn_error),
+            None => Ok(()),
+        }
+    }
+
+    /// Undoes everything since the savepoint, which stays.
+    pub fn rollback_to(&mut self, savepoint: &Savepoint) -> Result<()> {
+        self.catalog = savepoint.catalog.clone();
+        self.constraints = savepoint.constraints.clone();
+        self.view = None;
+        // Locks taken since the savepoint go with it.
+        self.pinned.truncate(savepoint.pinned);
+        self.locked.truncate(savepoint.locked);
+        self.locks.rollback_to(savepoint.locks);
+        self.large_objects.rollback_to(savepoint.large_objects);
+        self.audit.rollback_to(savepoint.audit);
+        self.tally.rollback_to(&savepoint.tally);
+        self.changing.truncate(savepoint.changing);
+        match &mut self.open {
+            Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
+            None => Err(SqlError::internal("savepoint of a transaction that ended")),
+        }
+    }
+
+    /// Whether nothing has been written or defined.
+    pub fn is_untouched(&self) -> bool {
+        self.catalog.changes().is_empty() && self.open.as_ref().is_none_or(|txn| !txn.has_writes())
+    }
+
+    /// Whether it has locked or written rows, or has begun to write.
+    pub(crate) fn holds_locks(&self) -> bool {
+        self.locks.identity.assigned_xid().is_some() || self.open.as_ref().is_some_and(|txn| txn.holds_rows())
+    }
+
+    /// Puts a new transaction in the place of this one, which is given back to be ended.
+    pub fn begin_next(&mut self, node: &SqlNode, database: Oid) -> Result<TxnHandle> {
+        let catalog = node.catalog.snapshot(database);
+        let catalog =
+            catalog.ok_or_else(|| SqlError::internal("the database of a running procedure is gone"))?;
+        let mut next = TxnHandle::new(self.options, catalog, self.locks.clone());
+        (next.may_end, next.ended) = (self.may_end, self.ended + 1);
+        next.callers = std::mem::take(&mut self.callers);
+        Ok(std::mem::replace(self, next))
+    }
+
+    /// Whether a commit or rollback takes moments, but for what it waits for: few writes, no checks to be done.
+    pub fn ends_soon(&self) -> bool {
+        let few = self.open.as_ref().is_none_or(|txn| txn.buffered_bytes() <= FEW_WRITES);
+        few && !self.constraints.has_waiting()
+    }
+
+    /// Whether there is nothing to commit, since no statement needed the store's transaction.
+    pub fn is_unopened(&self) -> bool {
+        self.open.is_none()
+    }
+
+    /// Commits; the catalog changes become visible to new statements of every session.
+    pub async fn commit(self, node: &Arc<SqlNode>) -> Result<()> {
+        self.commit_then(node, || ()).await
+    }
+
+    /// As `commit`. `then` is what else follows from the commit in memory: it happens if the commit does, whoever has
+    /// stopped waiting.
+    pub async fn commit_then<T: Send + 'static>(
+        mut self,
+        node: &Arc<SqlNode>,
+        then: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let Some(txn) = self.open.take() else {
+            self.audit.settle(Outcome::Committed);
+            return Ok(then());
+        };
+        self.audit.presume(Outcome::Unknown);
+        let node = node.clone();
+        let commit = async move {
+            let committed = match self.catalog.changes() {
+                [] => txn.commit().await.map(drop),
+                changes => node.catalog.commit(*txn, changes.to_vec(), node.db.gc_safe_point()).await,
+            };
+            if let Some(xid) = self.locks.identity.take_xid() {
+                xid.ends(match &committed {
+                    Ok(()) => XidStatus::Committed,
+                    Err(txn::Error::OutcomeUnknown) => XidStatus::InProgress,
+                    Err(_) => XidStatus::Aborted,
+                });
+            }
+            let role = self.locks.identity.role();
+            let committed = committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
+            self.audit.settle(Outcome::of_commit(&committed));
+            committed?;
+            self.tally.commit();
+            // Who is told of the commit finds its locks free.
+            drop(self);
+            Ok(then())
+        };
+        ToTheEnd::new(commit).await
+    }
+
+    /// Whether the transaction can be prepared: 0A000 for what cannot be kept yet.
+    pub fn check_preparable(&self) -> Result<()> {
+        if !self.catalog.changes().is_empty() {
+            return Err(SqlError::not_built("PREPARE TRANSACTION after DDL"));
+        }
+        match &self.open {
+            Some(txn) if !txn.can_detach() => {
+                Err(SqlError::not_built("PREPARE TRANSACTION of a very large transaction"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The store's transaction alone, with its number if it has one. Its rows count as committed.
+    pub fn into_transaction(mut self, node: &SqlNode) -> (Transaction, Option<RunningXid>) {
+        self.begin(node);
+        self.tally.commit();
+        (*self.open.take().expect("begun above"), self.locks.identity.take_xid())
+    }
+
+    pub fn rollback(mut self) {
+        if let Some(txn) = self.open.take() {
+            txn.rollback();
+        }
+    }
+}
+
+impl Drop for TxnHandle {
+    fn drop(&mut self) {
+        self.locks.end_transaction();
+    }
+}
+
+/// Whether a running body may end the transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MayEnd {
+    /// It is the client's block, or a function runs.
+    #[default]
+    No,
+    /// Only procedures and DO are between the client and the body.
+    Yes,
+    /// A handler of errors wants to go back to its savepoint.
+    InSubtransaction,
+}

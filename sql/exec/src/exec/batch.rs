@@ -1,0 +1,66 @@
+//! The batch executor: every query that the row executor does not take, run by DataFusion.
+//!
+//! The way of a query:
+//! 1. `plan::BatchPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
+//!    values as constants.
+//! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
+//!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
+//! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
+//!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
+//!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
+//!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
+//!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are asked for.
+//!    `init_plan`: uncorrelated subqueries, evaluated before planning.
+//!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
+//!    `doubt`: what DataFusion must not conclude. `wrap`: the operator that these share.
+//! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
+//!    sends them to the sink as rows.
+//!
+//! `scan` reads tables, from their rows or from the copies that `columnar` builds. Memory and threads are those of `resources`.
+//!
+//! Queries over large tables run in several partitions. What runs more than once inside a query stays in
+//! one: `Apply` changes its parameters (`env`) between runs. `explain` shows what was planned.
+
+mod aggregate;
+mod apply;
+mod column;
+pub mod columnar;
+mod decimal;
+mod decode;
+mod demand;
+mod doubt;
+mod env;
+mod explain;
+mod functions;
+mod guarded;
+mod in_order;
+mod init_plan;
+mod key;
+mod leaf;
+mod limit;
+mod lock_rows;
+mod lower;
+mod once;
+mod physical;
+mod recursive;
+mod requests;
+mod row_program;
+mod run;
+mod scalar;
+mod scan;
+mod shared;
+mod sort;
+mod spill;
+mod subplan;
+mod turns;
+mod unary;
+mod up_to_error;
+mod vector;
+mod virtual_table;
+mod window;
+mod wrap;
+
+pub(crate) use env::GivenRows;
+pub use explain::explain;
+pub use physical::with_planner;
+pub use run::{BatchState, run};

@@ -1,0 +1,190 @@
+//! Builds and drops the columnar copies of tables. `scan` reads them.
+//!
+//! Scans `wish` for what they have missed, and tables with the parameter `columnar` are looked at in turns (`start`).
+//! One task serves both, below everything else in priority. ANALYZE does not leave it to that one (`complete`).
+//! `due` finds the stretches of a table that want new segments, `build` makes them, `stored` is how values lie there.
+
+mod build;
+mod due;
+pub(super) mod stored;
+
+pub(super) use due::{is_worn, least_rows};
+
+use crate::cancel::CancelToken;
+use crate::catalog::Descriptor;
+use crate::node::SqlNode;
+use crate::table::{Columnar, TableCodec};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use due::{Care, Stretch};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+/// Between two looks at the tables that have a parameter.
+const TURN: Duration = Duration::from_secs(1);
+/// After a table that had work: one that changes all the time must not take a processor for itself.
+const REST: Duration = Duration::from_millis(200);
+/// After an error, which is a full disk most of the time.
+const LONG_REST: Duration = Duration::from_secs(30);
+/// Between two looks at what ANALYZE waits for.
+const POLL: Duration = Duration::from_millis(10);
+/// A copy goes that nobody has used between two looks that lie so far apart. One that is `on` is used by every turn.
+const UNUSED: Duration = Duration::from_secs(8 * 24 * 3600);
+/// Segments that are worth a flush of the engine, so that a crash does not take them.
+const WORTH_FLUSH: usize = 8;
+
+/// Takes turns until the node stops.
+pub fn start(node: &Arc<SqlNode>) -> Result<()> {
+    let weak = Arc::downgrade(node);
+    let turns = async move {
+        let mut looked = Instant::now();
+        loop {
+            tokio::time::sleep(TURN).await;
+            let Some(node) = weak.upgrade() else { return };
+            let mut done = turn(&node);
+            if looked.elapsed() >= UNUSED {
+                (done, looked) = (done.and(node.drop_unused_copies()), Instant::now());
+            }
+            if let Err(error) = done {
+                tracing::warn!(%error, "columnar copies");
+            }
+        }
+    };
+    node.engine.spawn_low(turns).map(drop)
+}
+
+fn turn(node: &Arc<SqlNode>) -> Result<()> {
+    let Some(copies) = node.db.copies() else { return Ok(()) };
+    for catalog in node.catalog.all() {
+        for object in catalog.objects() {
+            if let Descriptor::Table(table) = &**object
+                && Columnar::of(table) != Columnar::Auto
+            {
+                wish(node, &TableCodec::of(&catalog, table.oid)?);
+            }
+        }
+    }
+    Ok(copies.sweep()?)
+}
+
+/// Has a table's copy brought into the state that it should have, soon.
+pub(super) fn wish(node: &Arc<SqlNode>, codec: &Arc<TableCodec>) {
+    if node.columnar.wish(codec) {
+        // It fails when the node stops.
+        drop(node.engine.spawn_low(serve(Arc::downgrade(node))));
+    }
+}
+
+async fn serve(node: Weak<SqlNode>) {
+    while let Some(node) = node.upgrade() {
+        let Some(codec) = node.columnar.next() else { return };
+        let rest = match tend(&node, &codec).await {
+            Ok(0) => continue,
+            Ok(_) => REST,
+            // Rows of a newer definition: the next wish brings it.
+            Err(error) if error.code() == SqlState::SERIALIZATION_FAILURE => REST,
+            Err(error) => {
+                tracing::warn!(%error, table = codec.table.name, "a columnar copy is not built, and rows are read instead");
+                LONG_REST
+            }
+        };
+        drop(node);
+        tokio::time::sleep(rest).await;
+    }
+}
+
+/// Answers how many segments were made.
+async fn tend(node: &Arc<SqlNode>, wished: &Arc<TableCodec>) -> Result<usize> {
+    let Some(codec) = committed(node, wished)? else { return Ok(0) };
+    let Some(_mine) = node.columnar.begin(&codec) else { return Ok(0) };
+    if node.db.is_resolving(&codec.span()) {
+        return Ok(0);
+    }
+    let stretches = due::stretches(&node.db, &codec, Care::Enough)?;
+    let work = node.engine.spawn_low(work(node.clone(), codec, stretches, CancelToken::default()))?;
+    finish(node, work.await.map_err(ended_early)??)
+}
+
+/// Builds all that a table of so many rows lacks of its copy, on all processors.
+pub async fn complete(
+    node: &Arc<SqlNode>,
+    database: Oid,
+    table: Oid,
+    rows: f64,
+    cancel: &CancelToken,
+) -> Result<()> {
+    let Some(codec) = codec_now(node, database, table)? else { return Ok(()) };
+    if !codec.copy_form().is_wanted(rows) {
+        return Ok(());
+    }
+    let (own, cancel) = (node.clone(), cancel.clone());
+    node.engine
+        .spawn(async move { complete_here(&own, &codec, &cancel).await })?
+        .await
+        .map_err(ended_early)?
+}
+
+async fn complete_here(node: &Arc<SqlNode>, codec: &Arc<TableCodec>, cancel: &CancelToken) -> Result<()> {
+    let _mine = loop {
+        cancel.check()?;
+        node.db.view(node.db.snapshot_ts()).check().map_err(txn_error)?;
+        if let Some(mine) = node.columnar.begin(codec).filter(|_| !node.db.is_resolving(&codec.span())) {
+            break mine;
+        }
+        tokio::time::sleep(POLL).await;
+    };
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let shares = due::shares(&node.db, due::stretches(&node.db, codec, Care::All)?, threads)?;
+    let start = |share| node.engine.spawn(work(node.clone(), codec.clone(), share, cancel.clone()));
+    let mut built = 0;
+    for share in shares.into_iter().map(start).collect::<Result<Vec<_>>>()? {
+        built += share.await.map_err(ended_early)??;
+    }
+    finish(node, built).map(drop)
+}
+
+async fn work(
+    node: Arc<SqlNode>,
+    codec: Arc<TableCodec>,
+    stretches: Vec<Stretch>,
+    cancel: CancelToken,
+) -> Result<usize> {
+    let mut built = 0;
+    for mut stretch in stretches {
+        while build::next_segment(&node, &codec, &mut stretch)? {
+            built += 1;
+            cancel.check()?;
+            // Here the node's end can stop it.
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(built)
+}
+
+fn finish(node: &SqlNode, built: usize) -> Result<usize> {
+    if let Some(copies) = node.db.copies() {
+        copies.sweep()?;
+        if built >= WORTH_FLUSH {
+            copies.make_durable()?;
+        }
+    }
+    Ok(built)
+}
+
+/// The table as everybody knows it: a scan's own definition may be rolled back. A follower has no catalog, and is
+/// given committed definitions only.
+fn committed(node: &SqlNode, wished: &Arc<TableCodec>) -> Result<Option<Arc<TableCodec>>> {
+    if node.catalog.is_empty() {
+        return Ok(Some(wished.clone()));
+    }
+    let codec = codec_now(node, wished.table.database, wished.table.oid)?;
+    Ok(codec.filter(|codec| codec.table.storage_id == wished.table.storage_id))
+}
+
+fn codec_now(node: &SqlNode, database: Oid, table: Oid) -> Result<Option<Arc<TableCodec>>> {
+    let catalog = node.catalog.snapshot(database).filter(|catalog| catalog.table(table).is_some());
+    catalog.map(|catalog| TableCodec::of(&catalog, table)).transpose()
+}
+
+fn ended_early(error: tokio::task::JoinError) -> SqlError {
+    SqlError::internal(format!("building a columnar copy ended early: {error}"))
+}

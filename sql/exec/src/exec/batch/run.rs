@@ -1,0 +1,181 @@
+//! Running a relational plan: planned at its first call for the values of its parameters, then
+//! batches come in and rows go out until the sink is full.
+
+use super::column::ColumnReader;
+use super::demand::Demand;
+use super::env::{GivenRows, QueryEnv};
+use super::init_plan::answer_first;
+use super::leaf::PlanColumn;
+use super::lower::Lowerer;
+use super::physical::Planned;
+use super::requests::{Request, SessionRequests, serving};
+use crate::Result;
+use crate::exec::access::{ExecContext, Progress, RowSink, members};
+use crate::plan::{BatchPlan, Plan};
+use crate::resources::engine::Batches;
+use crate::types::Datum;
+use datafusion::arrow::array::RecordBatch;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use txn::Access;
+
+/// How often a waiting query looks whether it was cancelled.
+const CANCEL_POLL: Duration = Duration::from_millis(20);
+
+/// A relational query between two calls.
+#[derive(Default)]
+pub struct BatchState {
+    given: GivenRows,
+    running: Option<Running>,
+}
+
+impl BatchState {
+    /// A query that reads rows computed before.
+    pub fn over(given: GivenRows) -> BatchState {
+        BatchState { given, running: None }
+    }
+
+    /// Rows since the portal was last suspended.
+    pub fn sent(&self) -> u64 {
+        self.running.as_ref().map_or(0, |running| running.sent)
+    }
+}
+
+struct Running {
+    batches: Batches,
+    demand: Arc<Demand>,
+    /// What operators and functions of the query want of the transaction.
+    requests: mpsc::UnboundedReceiver<Request>,
+    columns: Vec<PlanColumn>,
+    batch: Option<RecordBatch>,
+    /// Next row of the batch.
+    at: usize,
+    sent: u64,
+}
+
+/// Runs or goes on.
+pub async fn run(
+    state: &mut BatchState,
+    plan: &Plan,
+    relational: &BatchPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    if state.running.is_none() {
+        state.running = Some(open(plan, relational, params, state.given.clone(), cx).await?);
+    }
+    let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
+    let mut now = 0;
+    loop {
+        if let Some(progress) = running.send(&mut now, max_rows, sink)? {
+            return Ok(progress);
+        }
+        cx.cancel.check()?;
+        running.demand.request(max_rows.map(|rows| rows - now));
+        match running.next_batch(cx).await? {
+            Some(batch) => {
+                running.batch = Some(batch);
+                running.at = 0;
+            }
+            None => return Ok(Progress::Done(format!("SELECT {}", running.sent))),
+        }
+    }
+}
+
+async fn open(
+    plan: &Plan,
+    relational: &BatchPlan,
+    params: &[Datum],
+    given: GivenRows,
+    cx: &mut ExecContext<'_>,
+) -> Result<Running> {
+    let (env, mut requests) = environment(plan, params, given, cx);
+    let node = cx.node;
+    let engine = &node.engine;
+    let mut query = relational.query.clone();
+    serving(answer_first(&mut query, &env, engine), &mut requests, cx).await?;
+    let mut lowerer = Lowerer::new(env.clone());
+    let lowered = lowerer.query(&query)?;
+    let read = std::mem::take(&mut *env.session.members.lock());
+    members::enter(cx, &plan.catalog, &read).await?;
+    // The query around a function may have the last turn that there is.
+    let effort = lowerer.effort();
+    let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };
+    let demand = Arc::new(Demand::default());
+    let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client(demand.clone())?;
+    let batches = planned.start(&env)?;
+    Ok(Running { batches, demand, requests, columns: lowered.columns, batch: None, at: 0, sent: 0 })
+}
+
+/// What a run of the plan shares, and the requests that will come from it.
+pub(super) fn environment(
+    plan: &Plan,
+    params: &[Datum],
+    given: GivenRows,
+    cx: &mut ExecContext<'_>,
+) -> (Arc<QueryEnv>, mpsc::UnboundedReceiver<Request>) {
+    let view = cx.txn.view(cx.node).pinned();
+    let writable = cx.txn.options().access != Access::ReadOnly;
+    let (session, requests) = SessionRequests::new(cx.node.clone(), writable);
+    session.holds_locks.store(cx.txn.holds_locks(), Ordering::Relaxed);
+    let (info, catalog) = (cx.info.clone(), plan.catalog.clone());
+    let env = QueryEnv::new(info, catalog, view, cx.cancel.clone(), session, given, params.into());
+    (env, requests)
+}
+
+impl Running {
+    /// The next batch; the wait ends when the query is cancelled. Requests are served here, where the
+    /// transaction is.
+    async fn next_batch(&mut self, cx: &mut ExecContext<'_>) -> Result<Option<RecordBatch>> {
+        loop {
+            tokio::select! {
+                biased;
+                batch = self.batches.next() => {
+                    cx.info.settle().await?;
+                    return batch;
+                }
+                Some(request) = self.requests.recv() => request.serve(cx).await,
+                () = tokio::time::sleep(CANCEL_POLL) => cx.cancel.check()?,
+            }
+        }
+    }
+
+    /// Sends rows of the batch in hand; `None`: all are out.
+    fn send(
+        &mut self,
+        now: &mut u64,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Option<Progress>> {
+        let Some(batch) = &self.batch else { return Ok(None) };
+        let readers = self
+            .columns
+            .iter()
+            .zip(batch.columns())
+            .map(|(column, array)| ColumnReader::new(array, column.ty.oid))
+            .collect::<Result<Vec<_>>>()?;
+        let mut row = vec![Datum::Null; readers.len()];
+        while self.at < batch.num_rows() {
+            for (slot, reader) in row.iter_mut().zip(&readers) {
+                *slot = reader.get(self.at)?;
+            }
+            sink.row(&row)?;
+            self.at += 1;
+            self.sent += 1;
+            *now += 1;
+            if max_rows == Some(*now) {
+                self.sent = 0;
+                return Ok(Some(Progress::Suspended));
+            }
+            if sink.is_full() {
+                return Ok(Some(Progress::Paused));
+            }
+        }
+        self.batch = None;
+        Ok(None)
+    }
+}

@@ -1,0 +1,81 @@
+//! The frame of a window, and the checks of its offsets.
+
+use crate::ir::{FrameExclude, FrameMode};
+use crate::types::{self, Datum, Interval, NumericSign};
+use crate::{Oid, Result, SqlError, SqlState};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FrameSpec {
+    pub mode: FrameMode,
+    pub start: Bound,
+    pub end: Bound,
+    pub(crate) exclude: FrameExclude,
+    pub range: Option<RangeLimits>,
+    /// Positions among the columns read of the start's and the end's offset, where only the running query knows them.
+    pub(crate) offsets: [Option<usize>; 2],
+}
+
+/// RANGE with an offset: positions among the columns read of the sort key and of its limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RangeLimits {
+    pub ty: Oid,
+    pub key: usize,
+    pub start: Option<usize>,
+    pub end: Option<usize>,
+    pub descending: bool,
+}
+
+/// Rows or groups of peers away from the current row.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Bound {
+    UnboundedPreceding,
+    Preceding(u64),
+    CurrentRow,
+    Following(u64),
+    UnboundedFollowing,
+}
+
+impl FrameSpec {
+    /// The frame with these offsets of its start and end. Fails on one that is null or negative.
+    pub(crate) fn with_offsets(mut self, [start, end]: [Option<&Datum>; 2]) -> Result<FrameSpec> {
+        for (bound, value, which) in [(&mut self.start, start, "starting"), (&mut self.end, end, "ending")] {
+            if let (Bound::Preceding(count) | Bound::Following(count), Some(value)) = (bound, value) {
+                *count = offset(value, self.mode, which)?;
+            }
+        }
+        Ok(self)
+    }
+}
+
+fn offset(value: &Datum, mode: FrameMode, which: &str) -> Result<u64> {
+    let invalid = |message: String| SqlError::new(SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE, message);
+    match value {
+        Datum::Null => Err(SqlError::new(
+            SqlState::NULL_VALUE_NOT_ALLOWED,
+            format!("frame {which} offset must not be null"),
+        )),
+        // The limits are values of their own; only the sign counts.
+        value if mode == FrameMode::Range => match is_negative(value) {
+            true => Err(invalid("invalid preceding or following size in window function".into())),
+            false => Ok(0),
+        },
+        Datum::Int8(v) => {
+            u64::try_from(*v).map_err(|_| invalid(format!("frame {which} offset must not be negative")))
+        }
+        other => Err(SqlError::internal(format!("frame offset {other:?}"))),
+    }
+}
+
+fn is_negative(offset: &Datum) -> bool {
+    match offset {
+        Datum::Float8(v) => *v < 0.0 || v.is_nan(),
+        Datum::Numeric(v) => {
+            matches!(v.sign, NumericSign::Negative | NumericSign::NegInfinity | NumericSign::NaN)
+        }
+        Datum::Interval(v) => {
+            let zero = Datum::Interval(Interval { months: 0, days: 0, micros: 0 });
+            types::compare(Oid::INTERVAL, &Datum::Interval(*v), &zero).is_lt()
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,104 @@
+//! SELECT over one family in the row executor: its members one after the other, each as `select` reads a table.
+
+use super::select::{self, Running};
+use crate::exec::access::{ExecContext, Progress, RowSink, members};
+use crate::expr::{CallContext, EvalContext};
+use crate::plan::{FamilySelect, Plan, SelectPlan, TableUse};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+use std::sync::Arc;
+use txn::ReadView;
+
+/// A query between two calls.
+#[derive(Default)]
+pub struct FamilyState(Option<Box<Reading>>);
+
+struct Reading {
+    /// Members that come later are read as they were when the query began.
+    view: ReadView,
+    later: std::vec::IntoIter<Oid>,
+    member: Option<Arc<SelectPlan>>,
+    running: Running,
+}
+
+impl FamilyState {
+    /// Rows since the portal was last suspended.
+    pub fn sent(&self) -> u64 {
+        self.0.as_ref().map_or(0, |reading| reading.running.sent)
+    }
+}
+
+/// As `select::run_now`, where the key names one partition.
+pub fn run_now(
+    plan: &Plan,
+    family: &FamilySelect,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Option<Result<Progress>> {
+    if !plan.is_immediate() {
+        return None;
+    }
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let [member] = family.pruning.members(&eval).ok()?[..] else { return None };
+    let select = family.member(member, &plan.catalog).ok()?;
+    if !members::try_enter(cx, &[members::read_of(&plan.catalog, member, None)]) {
+        return None;
+    }
+    select::run_now(plan, &select, params, cx, max_rows, sink)
+}
+
+/// Runs or goes on.
+pub async fn run(
+    state: &mut FamilyState,
+    plan: &Plan,
+    family: &FamilySelect,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+    let reading = match &mut state.0 {
+        Some(reading) => reading,
+        none => none.insert(Box::new(open(plan, family, &eval, cx).await?)),
+    };
+    let Reading { view, later, member, running } = &mut **reading;
+    let before = running.sent;
+    loop {
+        if let Some(select) = member {
+            let read = select.read.as_ref().ok_or_else(without_read)?;
+            let left = max_rows.map(|most| most - (running.sent - before));
+            match select::scan(running, read, select, &eval, cx, left, sink).await? {
+                Progress::Done(_) => {}
+                progress => return Ok(progress),
+            }
+        }
+        let Some(next) = later.next().filter(|_| !running.has_enough()) else {
+            return Ok(Progress::Done(format!("SELECT {}", running.sent)));
+        };
+        let select = member.insert(family.member(next, &plan.catalog)?);
+        let read = select.read.as_ref().ok_or_else(without_read)?;
+        running.begin(read, &cx.node.statistics, view.clone(), &eval).await?;
+    }
+}
+
+async fn open(
+    plan: &Plan,
+    family: &FamilySelect,
+    eval: &EvalContext<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Reading> {
+    let running = Running::new(&family.model, eval)?;
+    let found = family.pruning.members(eval)?;
+    let used = |member: &Oid| members::read_of(&plan.catalog, *member, family.model.lock.as_ref());
+    members::enter(cx, &plan.catalog, &found.iter().map(used).collect::<Vec<TableUse>>()).await?;
+    let view = cx.txn.view(cx.node);
+    let view = if found.len() > 1 { view.pinned() } else { view };
+    Ok(Reading { view, later: found.into_iter(), member: None, running })
+}
+
+fn without_read() -> SqlError {
+    SqlError::internal("the plan of a member reads no table")
+}

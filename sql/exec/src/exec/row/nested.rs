@@ -1,0 +1,242 @@
+//! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
+//! FROM, `family` those with members, `asked` answers subqueries, `group` collects aggregates, `number` numbers rows.
+//!
+//! All rows are found before the first goes out. Once more than `MOST_ROWS`, `MOST_BYTES` or `MOST_LOOKS` had to be read
+//! nothing has happened that the batch executor could not do again, and it takes over.
+
+mod asked;
+mod family;
+mod group;
+mod number;
+mod source;
+
+use super::select::row_count;
+use crate::exec::access::{ExecContext, Progress, RowSink, members};
+use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::pgcatalog::CatalogRows;
+use crate::plan::choose::{MOST_ROWS, large_reads};
+use crate::plan::{NestedPlan, NestedQuery, Plan, TableUse, compare_keys, row_key};
+use crate::statistics::Size;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+use asked::Memory;
+use group::Groups;
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::pin::Pin;
+use std::sync::Arc;
+use txn::ReadView;
+
+/// Their bytes. The batch executor has all rows of a query in sight of one limit for memory.
+const MOST_BYTES: usize = 4 << 20;
+/// Rows in memory that a query looks at, and that it makes of others.
+const MOST_LOOKS: usize = 100_000;
+
+/// A query between two calls.
+#[derive(Default)]
+pub struct NestedState {
+    rows: Option<std::vec::IntoIter<Vec<Datum>>>,
+    /// Rows since the portal was last suspended.
+    pub sent: u64,
+}
+
+/// What a row has so far: see `NestedQuery`.
+type Row = Vec<Datum>;
+
+/// Why a query ends before its answer.
+enum Stop {
+    /// There are too many rows for this path.
+    TooMany,
+    Failed(SqlError),
+}
+
+impl From<SqlError> for Stop {
+    fn from(error: SqlError) -> Stop {
+        Stop::Failed(error)
+    }
+}
+
+type Found<T> = std::result::Result<T, Stop>;
+type Finding<'f, T> = Pin<Box<dyn Future<Output = Found<T>> + Send + 'f>>;
+
+/// Runs or goes on. `None`: there are too many rows, and none went out.
+pub async fn run(
+    state: &mut NestedState,
+    plan: &Plan,
+    nested: &NestedPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Option<Progress>> {
+    if state.rows.is_none() {
+        let (call, view) = (CallContext::new(cx.info, &plan.catalog), cx.txn.view(cx.node));
+        let store = &cx.node.statistics;
+        let doubtful = large_reads(nested, &plan.catalog, &view, store)?;
+        if !doubtful.iter().all(|table| store.tries.is_due(*table)) {
+            return Ok(None);
+        }
+        let mut search = Search {
+            view,
+            call,
+            cx,
+            rows: 0,
+            bytes: 0,
+            looks: 0,
+            memory: Memory::default(),
+            catalogs: FxHashMap::default(),
+            members: vec![],
+        };
+        let mut first = params.to_vec();
+        first.resize(nested.query.given, Datum::Null);
+        match search.answer(&nested.query, first, u64::MAX).await {
+            Ok(rows) => {
+                store.tries.report(&doubtful, Size::Small);
+                let mut read = search.members;
+                read.sort_unstable_by_key(|member| member.table);
+                read.dedup();
+                members::enter(cx, &plan.catalog, &read).await?;
+                state.rows = Some(rows.into_iter());
+            }
+            Err(Stop::TooMany) => {
+                store.tries.report(&doubtful, Size::Large);
+                return Ok(None);
+            }
+            // The client gets the rows before one that cannot be computed.
+            Err(Stop::Failed(error)) if is_of_data(&error) && nested.query.is_plain() => return Ok(None),
+            Err(Stop::Failed(error)) => return Err(error),
+        }
+    }
+    let NestedState { rows: Some(rows), sent } = state else { return Ok(None) };
+    let mut now = 0;
+    for row in rows {
+        sink.row(&row)?;
+        *sent += 1;
+        now += 1;
+        if max_rows == Some(now) {
+            *sent = 0;
+            return Ok(Some(Progress::Suspended));
+        }
+        if sink.is_full() {
+            return Ok(Some(Progress::Paused));
+        }
+    }
+    Ok(Some(Progress::Done(format!("SELECT {sent}"))))
+}
+
+fn is_of_data(error: &SqlError) -> bool {
+    error.code().class() == SqlState::DATA_EXCEPTION.class()
+}
+
+struct Search<'s, 'c> {
+    view: ReadView,
+    call: CallContext<'s>,
+    cx: &'s ExecContext<'c>,
+    /// Stored rows read and their bytes; rows that a wide one is joined with have its bytes too.
+    rows: usize,
+    bytes: usize,
+    looks: usize,
+    memory: Memory,
+    /// System catalogs that were read.
+    catalogs: FxHashMap<Oid, Arc<CatalogRows>>,
+    /// Members of families that were read.
+    members: Vec<TableUse>,
+}
+
+impl<'s> Search<'s, '_> {
+    /// What expressions of the statement see.
+    fn over<'r>(&self, row: &'r [Datum]) -> EvalContext<'r>
+    where
+        's: 'r,
+    {
+        EvalContext { call: self.call, params: row }
+    }
+
+    fn check(&self) -> Found<()> {
+        self.cx.cancel.check()?;
+        let over = self.rows > MOST_ROWS || self.bytes > MOST_BYTES || self.looks > MOST_LOOKS;
+        if over { Err(Stop::TooMany) } else { Ok(()) }
+    }
+
+    /// The rows of a query's answer, `most` at most; `first` is what each of its rows begins with.
+    fn answer<'f>(&'f mut self, query: &'f NestedQuery, first: Row, most: u64) -> Finding<'f, Vec<Row>> {
+        Box::pin(async move {
+            let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
+            let limit = row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.unwrap_or(u64::MAX);
+            let most = limit.min(most);
+            let enough = if query.is_plain() || query.is_led { most.saturating_add(skip) } else { u64::MAX };
+            let mut rows = self.join(query, first.clone(), enough).await?;
+            self.ask(&query.inner, &mut rows).await?;
+            if let Some(plan) = &query.groups {
+                let mut groups = Groups::new(plan);
+                for row in &rows {
+                    groups.add(row, self.call)?;
+                }
+                let none = if rows.is_empty() && plan.keys.is_empty() {
+                    self.no_row(query, first).await?
+                } else {
+                    vec![]
+                };
+                rows = groups.finish(none, self.call)?;
+            }
+            for numbering in &query.numbers {
+                rows = self.number(numbering, rows)?;
+            }
+            if query.distinct {
+                rows = self.each_once(&query.targets, rows)?;
+            }
+            if !query.order.is_empty() {
+                rows = self.sorted(query, rows)?;
+            }
+            if !query.distinct_on.is_empty() {
+                rows = self.each_once(&query.distinct_on, rows)?;
+            }
+            let wanted = rows.iter().skip(skip as usize).take(usize::try_from(most).unwrap_or(usize::MAX));
+            let output = |row: &Row| self.output(query, row);
+            Ok(wanted.map(output).collect::<Result<_>>()?)
+        })
+    }
+
+    fn output(&self, query: &NestedQuery, row: &Row) -> Result<Row> {
+        let eval = self.over(row);
+        query.targets.iter().map(|(target, _)| target.eval(&eval, &[])).collect()
+    }
+
+    /// The row that stands for none, in a group without rows.
+    async fn no_row(&mut self, query: &NestedQuery, mut first: Row) -> Found<Row> {
+        let columns: usize = query.tables.iter().map(|table| table.wanted.len()).sum();
+        first.resize(first.len() + columns + query.asked.len(), Datum::Null);
+        let mut rows = vec![first];
+        self.ask(&query.inner, &mut rows).await?;
+        Ok(rows.pop().unwrap_or_default())
+    }
+
+    /// Of rows with the same values of `keys` the first.
+    fn each_once(&self, keys: &[(Compiled, Oid)], mut rows: Vec<Row>) -> Result<Vec<Row>> {
+        let mut seen = FxHashSet::default();
+        let mut kept = Vec::with_capacity(rows.len());
+        for row in &rows {
+            let eval = self.over(row);
+            let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(&eval, &[])?)));
+            let values = values.collect::<Result<Vec<_>>>()?;
+            let typed: Vec<(Oid, &Datum)> = values.iter().map(|(ty, value)| (*ty, value)).collect();
+            let mut key = vec![];
+            row_key(&typed, &mut key)?;
+            kept.push(seen.insert(key));
+        }
+        let mut kept = kept.into_iter();
+        rows.retain(|_| kept.next() == Some(true));
+        Ok(rows)
+    }
+
+    fn sorted(&self, query: &NestedQuery, rows: Vec<Row>) -> Result<Vec<Row>> {
+        let (keys, order): (Vec<&Compiled>, Vec<_>) = query.order.iter().map(|(k, o)| (k, *o)).unzip();
+        let keyed = rows.into_iter().map(|row| {
+            let eval = self.over(&row);
+            let values = keys.iter().map(|key| key.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
+            Ok((values, row))
+        });
+        let mut keyed = keyed.collect::<Result<Vec<_>>>()?;
+        keyed.sort_by(|(a, _), (b, _)| compare_keys(&order, a, b));
+        Ok(keyed.into_iter().map(|(_, row)| row).collect())
+    }
+}

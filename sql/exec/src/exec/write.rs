@@ -1,0 +1,36 @@
+//! Statements that change rows.
+//!
+//! - `modify`: INSERT, UPDATE, DELETE and MERGE; `modifying_cte`: data-modifying CTEs; `source`: values of a new row's columns.
+//! - `bulk`: many new rows at once, and `references`: their foreign keys.
+//! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
+//! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
+//!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
+//! - `route`: the partition that takes a row.
+//! - `trigger`: fires triggers. `after`: what waits for the statement's end; `deferred`: for the transaction's.
+
+mod after;
+mod bulk;
+mod children;
+pub mod constraint;
+mod deferred;
+pub mod exclusion;
+mod foreign_key;
+mod key_side;
+mod key_value;
+pub mod modify;
+pub mod modifying_cte;
+mod references;
+mod referential;
+mod route;
+mod shared_key;
+pub mod source;
+pub mod trigger;
+
+pub use bulk::{BulkRows, Taken, first_taken};
+pub use deferred::check_waiting;
+pub use foreign_key::{check_all_references, refuse_leaving};
+pub use modify::CopiedRows;
+pub(crate) use modify::integer_of;
+pub use references::Hold;
+pub(crate) use references::References;
+pub use route::Router;

@@ -1,0 +1,188 @@
+//! What a changed row has to pass by itself: NOT NULL, CHECK, generated columns, the bounds of its partition.
+
+use crate::catalog::store::descriptor_key;
+use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
+use crate::exec::access::ExecContext;
+use crate::exec::row::select::row_text;
+use crate::expr::EvalContext;
+use crate::plan::{Member, ModifyPlan, Plan};
+use crate::privilege::tell::{Told, told};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use smallvec::SmallVec;
+use std::borrow::Cow;
+use txn::{Key, LatestSource};
+
+/// Requires the target's descriptor to stay as the plan knows it until the commit. The lock of the table,
+/// which the statement took before, lets a DDL wait instead.
+pub async fn pin_schema(plan: &Plan, modify: &ModifyPlan, cx: &mut ExecContext<'_>) -> Result<()> {
+    pin_table(&plan.catalog, &modify.codec.table, cx).await
+}
+
+/// The same for a table as `catalog` has it.
+pub(super) async fn pin_table(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let newest = match cx.txn.pinned(table.oid) {
+        Some(newest) => newest,
+        None => {
+            let key = Key::from(descriptor_key(table.database, table.oid));
+            let locked_at = cx.txn.locked_for_writing_at(table.oid);
+            let txn = cx.txn.open(cx.node);
+            let source = txn.latest(&key).await.map_err(txn_error)?.source;
+            let LatestSource::Committed(newest) = source else { return Ok(()) };
+            match locked_at {
+                // The lock lets only those changes pass that do not concern writers, such as VALIDATE CONSTRAINT.
+                Some(_) => txn.require_alive(key),
+                None => txn.require(key, newest),
+            }
+            let newest = locked_at.map_or(newest, |locked_at| locked_at.min(newest));
+            refuse_other_indexes(catalog, table, cx)?;
+            cx.txn.pin(table.oid, newest);
+            newest
+        }
+    };
+    if newest > catalog.version { Err(SqlError::schema_changed()) } else { Ok(()) }
+}
+
+/// An index that is being built comes, and may go, without a change of its table's descriptor; so does a successor.
+/// An index build waits for every transaction that holds the table's lock and planned with the newest index list.
+fn refuse_other_indexes(
+    planned: &CatalogSnapshot,
+    table: &TableDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<()> {
+    let Some(newest) = cx.node.catalog.snapshot(table.database) else { return Ok(()) };
+    // Of a table that is gone its descriptor tells.
+    if newest.version == planned.version || newest.table(table.oid).is_none() {
+        return Ok(());
+    }
+    let changes = cx.txn.catalog().changes();
+    let others = |index: &Oid| !changes.iter().any(|change| change.oid() == *index);
+    // Their numbers say where the entries are.
+    let all = |catalog: &CatalogSnapshot| -> SmallVec<[(Oid, u32); 8]> {
+        let indexes = catalog.indexes_of(table.oid).map(|index| (index.oid, index.number));
+        let successor = catalog.successor_of(table.oid).map(|successor| (successor.oid, 0));
+        indexes.chain(successor).filter(|(oid, _)| others(oid)).collect()
+    };
+    if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
+}
+
+/// Where a row is written: to the table that a statement names, or to a member of its family.
+#[derive(Clone, Copy)]
+pub struct Written<'p> {
+    pub statement: &'p ModifyPlan,
+    pub member: Option<&'p Member>,
+}
+
+impl<'p> From<&'p ModifyPlan> for Written<'p> {
+    fn from(statement: &'p ModifyPlan) -> Written<'p> {
+        Written { statement, member: None }
+    }
+}
+
+impl<'p> Written<'p> {
+    /// That of the table that stores the row.
+    pub fn plan(self) -> &'p ModifyPlan {
+        self.member.map_or(self.statement, |member| &member.plan)
+    }
+
+    /// The row as the table that the statement names shows it.
+    pub(super) fn as_named(self, row: &[Datum]) -> Cow<'_, [Datum]> {
+        match self.member.filter(|member| !member.columns.is_same()) {
+            Some(member) => Cow::Owned(member.columns.up(row)),
+            None => Cow::Borrowed(row),
+        }
+    }
+}
+
+/// Fills generated columns.
+pub(super) fn generate(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    for (column, expr) in &modify.generated {
+        values[*column] = expr.eval(eval, values)?;
+    }
+    Ok(())
+}
+
+/// Fills generated columns and asks NOT NULL and CHECK.
+pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    let modify = to.plan();
+    generate(modify, eval, values)?;
+    for column in &modify.not_null {
+        if values[*column].is_null() {
+            return Err(not_null_violation(to, eval, *column, values));
+        }
+    }
+    for (name, check) in &modify.checks {
+        if let Datum::Bool(false) = check.eval(eval, values)? {
+            return Err(check_violation(to, eval, name, values));
+        }
+    }
+    Ok(())
+}
+
+/// As `complete_row`, for a new row: it has to be within the bounds of its partition, too.
+pub fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
+    complete_row(to, eval, values)?;
+    let modify = to.plan();
+    let was_sent_here = to.member.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
+    match was_sent_here || modify.belonging.holds(eval, values)? {
+        true => Ok(()),
+        false => Err(partition_violation(to, eval, values)),
+    }
+}
+
+/// With the failing row as its detail, as far as the role may know it.
+pub(super) fn with_row(
+    error: SqlError,
+    to: Written<'_>,
+    eval: &EvalContext<'_>,
+    values: &[Datum],
+) -> SqlError {
+    let (table, call, values) = (&to.statement.codec.table, &eval.call, to.as_named(values));
+    let text = |columns: &mut dyn Iterator<Item = &Column>| {
+        row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
+    };
+    match told(call.catalog, call.session.role, table, |column| to.statement.action.gives(column)) {
+        Told::Nothing => error,
+        Told::All => {
+            let row = text(&mut table.live_columns());
+            error.with_detail(format!("Failing row contains {row}."))
+        }
+        Told::Some(columns) => {
+            let names: Vec<&str> = columns.iter().map(|c| &*c.name).collect();
+            let row = text(&mut columns.iter().copied());
+            error.with_detail(format!("Failing row contains ({}) = {row}.", names.join(", ")))
+        }
+    }
+}
+
+/// An error about a row and the table that was to store it.
+fn violation(error: SqlError, to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    with_row(error, to, eval, values)
+        .with_table(schema_name(eval.call.catalog, table.schema), table.name.clone())
+}
+
+fn not_null_violation(to: Written<'_>, eval: &EvalContext<'_>, column: usize, values: &[Datum]) -> SqlError {
+    let table = &to.plan().codec.table;
+    let (name, relation) = (&table.columns[column].name, &table.name);
+    let message =
+        format!("null value in column \"{name}\" of relation \"{relation}\" violates not-null constraint");
+    violation(SqlError::new(SqlState::NOT_NULL_VIOLATION, message), to, eval, values)
+        .with_column(name.clone())
+}
+
+fn check_violation(to: Written<'_>, eval: &EvalContext<'_>, check: &str, values: &[Datum]) -> SqlError {
+    let relation = &to.plan().codec.table.name;
+    let message = format!("new row for relation \"{relation}\" violates check constraint \"{check}\"");
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values).with_constraint(check)
+}
+
+pub(super) fn partition_violation(to: Written<'_>, eval: &EvalContext<'_>, values: &[Datum]) -> SqlError {
+    let message =
+        format!("new row for relation \"{}\" violates partition constraint", to.plan().codec.table.name);
+    violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values)
+}

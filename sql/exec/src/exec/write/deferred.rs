@@ -1,0 +1,39 @@
+//! Checks the constraints that have waited.
+
+use super::{exclusion, foreign_key, shared_key, trigger};
+use crate::Result;
+use crate::exec::access::deferred::keys::WaitingKeys;
+use crate::exec::access::{ExecContext, Timing};
+use crate::expr::CallContext;
+use crate::expr::EvalContext;
+
+/// Checks what waits and is no longer deferred; with `all`, everything: the transaction ends.
+pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
+    check_keys(cx, all).await?;
+    // What triggers change is checked too, and may run others.
+    while trigger::run_waiting(cx, all).await? {
+        check_keys(cx, all).await?;
+    }
+    Ok(())
+}
+
+async fn check_keys(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
+    let waiting = std::mem::take(&mut cx.txn.constraints.waiting);
+    let mut kept = WaitingKeys::default();
+    for missing in waiting.iter() {
+        let missing = missing?;
+        let key = &missing.reference.key;
+        if !all && cx.txn.constraints.timing(key.oid, key.deferral()) == Timing::Deferred {
+            kept.push(&missing);
+            continue;
+        }
+        cx.cancel.check()?;
+        let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+        let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+        foreign_key::settle(&missing, &eval, cx).await?;
+    }
+    cx.txn.constraints.waiting = kept;
+    shared_key::settle(cx, 0, all).await?;
+    exclusion::check_deferrable(cx, 0, all).await?;
+    if all { exclusion::require(cx).await } else { Ok(()) }
+}

@@ -1,0 +1,310 @@
+//! INSERT, UPDATE and DELETE: rows change in the transaction's buffer, with every check passed.
+//!
+//! A row is locked before it is changed, and its newest version decides: when it is newer than the
+//! statement's snapshot, the WHERE clause is asked again and SET sees the newest row, as PostgreSQL's
+//! READ COMMITTED does. Unique keys are locked and probed when the row is written, so that a second
+//! inserter waits for the first one; validation at commit stays the truth.
+//!
+//! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
+//! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
+//! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two in turns.
+//! - `merge`: MERGE, which does all three. `members`: partitions and heirs, and rows that move between partitions.
+//! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views ask of rows.
+//! - `deferrable`: constraints that are checked when all rows have changed, or later.
+//! - `copied`: rows of a COPY that triggers want to hear of.
+//! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
+
+mod claim;
+mod conflict;
+mod copied;
+mod deferrable;
+mod expressions;
+mod first;
+mod insert;
+mod instead;
+mod members;
+mod merge;
+mod part;
+mod pipe;
+mod row_check;
+mod steps;
+mod store;
+mod targets;
+mod update;
+
+pub use copied::CopiedRows;
+pub(super) use members::hold_members;
+pub(super) use part::PartsContext;
+
+use super::after::AfterQueue;
+use super::{BulkRows, Router, constraint};
+use crate::exec::access::{ExecContext, Progress, RowChange, RowSink};
+use crate::exec::batch::GivenRows;
+use crate::expr::{CallContext, EvalContext};
+use crate::ir::SubqueryId;
+use crate::plan::{Member, ModifyAction, ModifyPlan, Plan, RowExprs};
+use crate::resources::HeldRows;
+use crate::table::TableCodec;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use claim::ChangedKeys;
+use pipe::PipedInsert;
+use rustc_hash::FxHashMap;
+use std::collections::VecDeque;
+use storage::Ts;
+
+/// Rows between two looks at the size of the write buffer and at the cancel token.
+const SPILL_EVERY: u64 = 256;
+/// Rows that are read ahead of the one that is changed.
+const BATCH: usize = 256;
+
+/// Progress of a modification: all rows change in the first call; RETURNING rows then go out.
+#[derive(Default)]
+pub struct ModifyState {
+    done: Option<u64>,
+    returning: VecDeque<Vec<Datum>>,
+    held: HeldRows,
+}
+
+/// Everything one modification carries through its functions.
+pub(super) struct Change<'e, 'c> {
+    pub(super) plan: &'e Plan,
+    /// That of the table that the statement names.
+    pub(super) statement: &'e ModifyPlan,
+    /// That of the table in hand: the same, or `member`'s.
+    pub(super) modify: &'e ModifyPlan,
+    pub(super) member: Option<&'e Member>,
+    router: Router,
+    /// The members that may have rows to change.
+    to_search: Vec<Oid>,
+    pub(super) eval: EvalContext<'e>,
+    pub(super) cx: &'e mut ExecContext<'c>,
+    pub(super) affected: u64,
+    /// Rows are looked for as they are now, not as the statement's snapshot shows them.
+    pub(super) sees_latest: bool,
+    /// The snapshot that showed them then.
+    found_at: Option<Ts>,
+    pub(super) given: GivenRows,
+    /// The statement has other parts that modify.
+    pub(super) is_part: bool,
+    /// The part that inserts the RETURNING rows as they come.
+    reader: Option<Box<PipedInsert<'e>>>,
+    /// The columns that the action of a foreign key sets.
+    pub(super) action_sets: Option<&'e [usize]>,
+    /// Kept where both the statement itself and its functions may reach a row a second time.
+    changed_keys: Option<ChangedKeys>,
+    /// The values of uncorrelated subqueries, which run once.
+    subqueries: FxHashMap<SubqueryId, Datum>,
+    /// Rows for a RETURNING that needs a query, which runs at the end.
+    pub(super) returned: Vec<Vec<Datum>>,
+    pub(super) after: &'e mut AfterQueue,
+    pub(super) returning: VecDeque<Vec<Datum>>,
+    /// The memory of the rows that are kept.
+    pub(super) held: HeldRows,
+    /// Set once many rows have been inserted.
+    pub(super) bulk: Option<BulkRows>,
+}
+
+pub async fn run(
+    state: &mut ModifyState,
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    if state.done.is_none() {
+        let answered = prepare(plan, modify, params, cx).await?;
+        let params = answered.as_deref().unwrap_or(params);
+        let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+        let mut after = AfterQueue::new(&cx.txn.constraints);
+        let mut change = Change::new(plan, modify, eval, cx, &mut after);
+        if modify.family.as_ref().is_some_and(|family| family.pruning.is_some()) {
+            Box::pin(change.hold_searched()).await?;
+        }
+        change.cx.txn.changing.push(modify.codec.table.oid);
+        let made = match change.make().await {
+            Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
+            failed => failed,
+        };
+        change.cx.txn.changing.pop();
+        made.map_err(|error| change.cx.txn.again.passed_on(error))?;
+        let Change { affected, returning, held, .. } = change;
+        state.done = Some(affected);
+        state.returning = returning;
+        state.held = held;
+    }
+    drain(state, modify, max_rows, sink)
+}
+
+/// Pins the table's definition and runs the subqueries that come first; if there are any, the parameters with their answers.
+async fn prepare(
+    plan: &Plan,
+    modify: &ModifyPlan,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    cx.txn.write(cx.node, modify.command())?;
+    constraint::pin_schema(plan, modify, cx).await?;
+    let Some(first) = &modify.first else { return Ok(None) };
+    Box::pin(first::answer(first, plan, params, cx)).await.map(Some)
+}
+
+/// Sends RETURNING rows.
+fn drain(
+    state: &mut ModifyState,
+    modify: &ModifyPlan,
+    max_rows: Option<u64>,
+    sink: &mut dyn RowSink,
+) -> Result<Progress> {
+    let mut now = 0;
+    while let Some(row) = state.returning.pop_front() {
+        sink.row(&row)?;
+        now += 1;
+        if max_rows == Some(now) {
+            return Ok(Progress::Suspended);
+        }
+        if sink.is_full() {
+            return Ok(Progress::Paused);
+        }
+    }
+    Ok(Progress::Done(modify.tag(state.done.unwrap_or(0))))
+}
+
+/// A sequence's value as its column's type.
+pub(crate) fn integer_of(ty: Oid, value: i64) -> Result<Datum> {
+    let overflow =
+        |what: &str| SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{what} out of range"));
+    match ty {
+        Oid::INT2 => i16::try_from(value).map(Datum::Int2).map_err(|_| overflow("smallint")),
+        Oid::INT4 => i32::try_from(value).map(Datum::Int4).map_err(|_| overflow("integer")),
+        _ => Ok(Datum::Int8(value)),
+    }
+}
+
+/// The rows that a SELECT gives to an INSERT.
+#[derive(Default)]
+struct Collected {
+    rows: Vec<Vec<Datum>>,
+}
+
+impl RowSink for Collected {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        self.rows.push(row.to_vec());
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.rows.len() >= BATCH
+    }
+}
+
+impl<'e, 'c> Change<'e, 'c> {
+    pub(super) fn new(
+        plan: &'e Plan,
+        modify: &'e ModifyPlan,
+        eval: EvalContext<'e>,
+        cx: &'e mut ExecContext<'c>,
+        after: &'e mut AfterQueue,
+    ) -> Change<'e, 'c> {
+        Change {
+            plan,
+            statement: modify,
+            modify,
+            member: None,
+            router: Router::default(),
+            to_search: vec![],
+            eval,
+            cx,
+            affected: 0,
+            sees_latest: false,
+            found_at: None,
+            given: GivenRows::default(),
+            is_part: false,
+            reader: None,
+            action_sets: None,
+            changed_keys: None,
+            subqueries: FxHashMap::default(),
+            returned: vec![],
+            after,
+            returning: VecDeque::new(),
+            held: HeldRows::default(),
+            bulk: None,
+        }
+    }
+}
+
+impl Change<'_, '_> {
+    fn codec(&self) -> &TableCodec {
+        &self.modify.codec
+    }
+
+    async fn make(&mut self) -> Result<()> {
+        let modify = self.modify;
+        self.begin_commands().await?;
+        match &modify.action {
+            ModifyAction::Insert { rows, stages, columns, on_conflict } => {
+                self.insert(rows, stages, columns, on_conflict.as_ref()).await?;
+            }
+            ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await?,
+            ModifyAction::Delete { rows } => self.delete(rows).await?,
+            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await?,
+            ModifyAction::Referential => return Err(SqlError::internal("an action without its statement")),
+        }
+        self.leave();
+        self.finish_returning().await?;
+        self.end_commands()
+    }
+
+    /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
+    /// tables; a buffer that grew too large goes to the range.
+    async fn changed(&mut self, change: RowChange, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        self.cx.txn.tally.add(&self.modify.codec, self.cx.info, change);
+        self.count(values, elsewhere).await
+    }
+
+    /// The same, without the statistics of a table.
+    async fn count(&mut self, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
+        self.affected += 1;
+        if let Some(returning) = &self.statement.returning {
+            self.keep_returned(returning, values, elsewhere).await?;
+        }
+        if self.affected.is_multiple_of(SPILL_EVERY) {
+            self.cx.cancel.check()?;
+            self.cx.txn.open(self.cx.node).spill_if_needed().await.map_err(txn_error)?;
+        }
+        Ok(())
+    }
+
+    async fn keep_returned(
+        &mut self,
+        returning: &RowExprs,
+        values: &[Datum],
+        elsewhere: &[Datum],
+    ) -> Result<()> {
+        let mut whole = self.written().as_named(values);
+        if !elsewhere.is_empty() {
+            let whole = whole.to_mut();
+            whole.extend_from_slice(elsewhere);
+            if let Some(at) = self.statement.shows.table {
+                whole[self.statement.codec.width() + at] = Datum::Oid(self.codec().table.oid);
+            }
+        }
+        match returning {
+            RowExprs::Compiled(_) | RowExprs::Steps(_) => {
+                let row = self.row_values(returning, &whole).await?;
+                self.held.add(&self.cx.node.engine, &row)?;
+                if let Some(reader) = self.reader.take() {
+                    self.pipe(reader, row.clone()).await?;
+                }
+                self.returning.push_back(row);
+            }
+            RowExprs::Query { .. } => {
+                self.held.add(&self.cx.node.engine, &whole)?;
+                self.returned.push(whole.into_owned());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! Rows of a COPY into a table with triggers: each is inserted by itself, as one statement.
+
+use super::Change;
+use crate::Result;
+use crate::exec::access::ExecContext;
+use crate::exec::write::Router;
+use crate::exec::write::after::AfterQueue;
+use crate::expr::EvalContext;
+use crate::plan::{ModifyPlan, Plan};
+use crate::types::Datum;
+
+/// What the statement keeps between two rows.
+#[derive(Default)]
+pub struct CopiedRows {
+    affected: u64,
+    /// From the first row on.
+    after: Option<AfterQueue>,
+    router: Router,
+}
+
+impl CopiedRows {
+    /// Inserts one row; `false`: a trigger left it out.
+    pub async fn add(
+        &mut self,
+        plan: &Plan,
+        modify: &ModifyPlan,
+        eval: &EvalContext<'_>,
+        values: Vec<Datum>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<bool> {
+        let before = self.affected;
+        let mut change = self.change(plan, modify, *eval, cx).await?;
+        let done = change.insert_values(values, None).await;
+        let Change { affected, router, .. } = change;
+        (self.affected, self.router) = (affected, router);
+        // COPY counts every row that it has handed to the triggers of a view.
+        done.map(|()| self.affected > before || modify.is_instead())
+    }
+
+    /// After the last row.
+    pub async fn finish(
+        &mut self,
+        plan: &Plan,
+        modify: &ModifyPlan,
+        eval: &EvalContext<'_>,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let mut change = self.change(plan, modify, *eval, cx).await?;
+        change.end_commands()?;
+        change.after.fire(plan, *eval, change.cx).await
+    }
+
+    async fn change<'e, 'c>(
+        &'e mut self,
+        plan: &'e Plan,
+        modify: &'e ModifyPlan,
+        eval: EvalContext<'e>,
+        cx: &'e mut ExecContext<'c>,
+    ) -> Result<Change<'e, 'c>> {
+        let is_first = self.after.is_none();
+        let after = self.after.get_or_insert_with(|| AfterQueue::new(&cx.txn.constraints));
+        let mut change = Change::new(plan, modify, eval, cx, after);
+        change.affected = self.affected;
+        change.router = std::mem::take(&mut self.router);
+        if is_first {
+            change.begin_commands().await?;
+        }
+        Ok(change)
+    }
+}

@@ -1,0 +1,217 @@
+//! All that the statements of one node work on: the store, the catalog, what is `shared`, caches and `resources`.
+//!
+//! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
+//! - `collector`: garbage collection. `balance`: memory between store and queries.
+//! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
+//! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
+
+mod balance;
+mod bootstrap;
+mod collector;
+mod columnar;
+mod followers;
+mod pending_rows;
+mod sagas;
+mod temporary;
+
+pub use columnar::ColumnarWork;
+pub(crate) use followers::Followers;
+pub use followers::{Fenced, Line};
+pub(crate) use pending_rows::{PendingRows, Published};
+pub use sagas::{SagaMetrics, Sagas};
+
+use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
+use crate::pgcatalog::CatalogShelf;
+use crate::plan::Bodies;
+use crate::resources::Engine;
+use crate::shared::backups::MaybeBackups;
+use crate::shared::counter::{self, Counter};
+use crate::shared::{
+    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, SystemSettings, Usage, Xids,
+};
+use crate::statistics::StatisticsStore;
+use crate::table::duplicate_key;
+use crate::{Oid, Result, SqlError, txn_error};
+use std::collections::HashMap;
+use std::sync::Arc;
+use storage::Ts;
+use tokio::sync::watch;
+use txn::TxnDb;
+
+/// Bounds of the SQL layer of one node.
+#[derive(Clone, Debug)]
+pub struct SqlOptions {
+    /// Bytes for running queries, the columns that they keep, the row cache and open transactions together.
+    pub memory_bytes: usize,
+    /// Bytes that the process should not go beyond.
+    pub limit_bytes: usize,
+    /// Where the storage says what its readers must know.
+    pub requirements: Arc<dyn Requirements>,
+    pub cluster: Arc<dyn Cluster>,
+    pub backups: MaybeBackups,
+}
+
+pub struct SqlNode {
+    pub db: Arc<TxnDb>,
+    pub catalog: Arc<CatalogStore>,
+    oids: Counter,
+    row_ids: Counter,
+    pub sequences: Sequences,
+    pub prepared: Arc<PreparedTransactions>,
+    pub options: SqlOptions,
+    pub statistics: Arc<StatisticsStore>,
+    pub usage: Arc<Usage>,
+    /// Rows of the system catalogs that were looked up.
+    pub catalogs: CatalogShelf,
+    pub columnar: ColumnarWork,
+    pub jobs: Arc<Jobs>,
+    pub sagas: Arc<Sagas>,
+    pub system: Arc<SystemSettings>,
+    pub functions: Bodies,
+    pub(crate) pending_rows: PendingRows,
+    pub followers: Followers,
+    pub exported: ExportedSnapshots,
+    pub xids: Arc<Xids>,
+    /// Memory and threads of queries.
+    pub engine: Engine,
+    /// Becomes true when the node stops.
+    stopping: watch::Sender<bool>,
+}
+
+impl std::fmt::Debug for SqlNode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SqlNode")
+    }
+}
+
+impl SqlNode {
+    /// Reads the catalog; a new data directory gets the built-in objects first.
+    pub async fn load(db: Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Result<Arc<SqlNode>> {
+        let load =
+            async || CatalogStore::load(&db.view(db.snapshot_ts()), options.requirements.clone()).await;
+        let mut catalog = load().await?;
+        if catalog.is_empty() {
+            bootstrap::create(&db).await?;
+            catalog = load().await?;
+        }
+        let node = Arc::new(SqlNode {
+            statistics: Arc::new(StatisticsStore::load(&db.view(db.snapshot_ts())).await?),
+            catalog: Arc::new(catalog.since_last_change(&db).await?),
+            prepared: Arc::new(PreparedTransactions::load(&db).await?),
+            jobs: Arc::new(Jobs::load(&db).await?),
+            system: Arc::new(SystemSettings::load(&db).await?),
+            xids: Xids::start(&db).await?,
+            ..SqlNode::empty(&db, options, engine)
+        });
+        node.drop_leftovers().await?;
+        collector::start(&node);
+        balance::start(&node);
+
+        Ok(node)
+    }
+
+    /// For the queries that a follower runs, which bring their definitions along.
+    pub fn of_replica(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Arc<SqlNode> {
+        let node = Arc::new(SqlNode::empty(db, options, engine));
+        balance::start(&node);
+        node
+    }
+
+    /// Knows nothing of what the store holds.
+    fn empty(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> SqlNode {
+        SqlNode {
+            statistics: Arc::default(),
+            usage: Arc::default(),
+            catalogs: CatalogShelf::default(),
+            db: db.clone(),
+            catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
+            oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
+            row_ids: Counter::new("row", 1),
+            sequences: Sequences::default(),
+            prepared: Arc::default(),
+            columnar: ColumnarWork::default(),
+            jobs: Arc::default(),
+            sagas: Arc::default(),
+            system: Arc::default(),
+            functions: Bodies::default(),
+            pending_rows: PendingRows::default(),
+            followers: Followers::default(),
+            exported: ExportedSnapshots::default(),
+            xids: Xids::with(db, 0..0),
+            engine,
+            options,
+            stopping: watch::Sender::new(false),
+        }
+    }
+
+    /// Ends the collector, and the sagas, queries and jobs that still run: their threads read the store.
+    pub async fn stop(&self) {
+        // Jobs first: one that wakes from its pause must find no new driver.
+        self.jobs.close();
+        self.stopping.send_replace(true);
+        self.sagas.stopped().await;
+        self.jobs.stopped().await;
+        self.engine.stop().await;
+    }
+
+    /// Ends when the node stops or is dropped; it does not keep the node.
+    pub fn stops(&self) -> impl Future<Output = ()> + use<> {
+        let mut stopping = self.stopping.subscribe();
+        async move { drop(stopping.wait_for(|stopping| *stopping).await) }
+    }
+
+    /// What a session's functions and system views see of it.
+    pub fn view(&self) -> NodeView {
+        NodeView {
+            db: self.db.clone(),
+            xids: self.xids.clone(),
+            exported: self.exported.clone(),
+            jobs: self.jobs.clone(),
+            usage: self.usage.clone(),
+            catalog: self.catalog.clone(),
+            system: self.system.clone(),
+            cluster: self.options.cluster.clone(),
+            backups: self.options.backups.clone(),
+        }
+    }
+
+    /// A fresh OID, never used before on any node.
+    pub async fn next_oid(&self) -> Result<Oid> {
+        let value = self.oids.next(&self.db).await?;
+        // Storage ids are made of them, and tell the store by the next bit.
+        let oid = u32::try_from(value).ok().filter(|oid| u64::from(*oid) < storage::key::BTREE_SIDS);
+        oid.map(Oid).ok_or_else(|| SqlError::internal("object identifiers are used up"))
+    }
+
+    /// Takes a row of another cluster's counters: the OIDs and row ids that it has given are not given here from now on.
+    pub async fn count_beyond(&self, key: &[u8], row: &[u8]) -> Result<()> {
+        for counter in [&self.oids, &self.row_ids] {
+            if counter.key()? == key {
+                counter.skip_to(&self.db, counter::decode(row)?).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A number that no start of a node had before.
+    pub async fn next_start(&self) -> Result<i64> {
+        let start = counter::reserve(&self.db, "start", 1, 1).await?;
+        i64::try_from(start).map_err(|_| SqlError::internal("numbers of starts are used up"))
+    }
+
+    /// A row id for a table without primary key.
+    pub async fn next_row_id(&self) -> Result<i64> {
+        let value = self.row_ids.next(&self.db).await?;
+        i64::try_from(value).map_err(|_| SqlError::internal("row ids are used up"))
+    }
+
+    /// What a client that acts as `role` is told of a commit that failed.
+    pub fn commit_error(&self, error: txn::Error, catalog: &CatalogSnapshot, role: Oid) -> SqlError {
+        match &error {
+            txn::Error::DuplicateKey { key, constraint } => {
+                duplicate_key(catalog, role, Oid(*constraint), key).unwrap_or_else(|| txn_error(error))
+            }
+            _ => txn_error(error),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! What the leader keeps between the statements that it sends to followers: idle streams, and the last fence.
+
+use crate::shared::Stream;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+use txn::Fence;
+
+/// Streams that are open at once. Each is a file descriptor on both nodes, and a session can keep any number of portals open.
+const MOST_STREAMS: usize = 64;
+/// Idle streams that are kept.
+const MOST_IDLE: usize = 32;
+/// How long a stream gets new statements. Then the cluster is asked again, which knows who has come and who drains.
+const STREAM_LASTS: Duration = Duration::from_secs(5);
+
+/// A stream to a follower.
+pub struct Line {
+    pub node: u64,
+    pub opened: Instant,
+    /// Never locked: the mutex lets a portal that holds it be shared between threads.
+    pub stream: Mutex<Box<dyn Stream>>,
+    pub _place: OwnedSemaphorePermit,
+}
+
+/// A fence, with what was true when it was made.
+pub struct Fenced {
+    pub fence: Fence,
+    /// The version of the statistics.
+    pub statistics: u64,
+    pub made: Instant,
+}
+
+pub struct Followers {
+    places: Arc<Semaphore>,
+    idle: Mutex<Vec<Line>>,
+    last: Mutex<Option<Arc<Fenced>>>,
+}
+
+impl Default for Followers {
+    fn default() -> Followers {
+        Followers {
+            places: Arc::new(Semaphore::new(MOST_STREAMS)),
+            idle: Mutex::default(),
+            last: Mutex::default(),
+        }
+    }
+}
+
+impl Followers {
+    /// For one more stream, if there may be one.
+    pub fn place(&self) -> Option<OwnedSemaphorePermit> {
+        self.places.clone().try_acquire_owned().ok()
+    }
+
+    pub fn take(&self) -> Option<Line> {
+        let mut idle = self.idle.lock();
+        idle.retain(|line| line.opened.elapsed() < STREAM_LASTS);
+        idle.pop()
+    }
+
+    /// Takes back a stream whose statement has ended.
+    pub fn put(&self, line: Line) {
+        let mut idle = self.idle.lock();
+        if idle.len() < MOST_IDLE {
+            idle.push(line);
+        }
+    }
+
+    /// A follower has failed a statement: its other streams would fail theirs.
+    pub fn forget(&self, node: u64) {
+        self.idle.lock().retain(|line| line.node != node);
+    }
+
+    /// The last fence that was kept, if it is younger than `age`.
+    pub fn fence_within(&self, age: Duration) -> Option<Arc<Fenced>> {
+        self.last.lock().clone().filter(|fenced| fenced.made.elapsed() < age)
+    }
+
+    /// Keeps a fence of the snapshot that was the newest when it was made.
+    pub fn keep(&self, fenced: Arc<Fenced>) {
+        *self.last.lock() = Some(fenced);
+    }
+}

@@ -1,0 +1,23 @@
+//! Memory and threads that all statements of a node share.
+//!
+//! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
+//! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
+//!   that statements keep for later; `spool`: those that go to a file when they are many.
+//! - `aside`: where work runs that may compute for long.
+
+pub mod aside;
+pub mod columns;
+pub mod engine;
+pub mod error;
+mod held;
+pub(crate) mod memory;
+pub(crate) mod patch;
+mod push_down;
+mod spool;
+pub(crate) mod threads;
+
+pub use aside::Aside;
+pub use engine::Engine;
+pub use engine::STACK;
+pub(crate) use held::{HeldBytes, HeldRows, bytes_of};
+pub use spool::Spool;

@@ -1,0 +1,292 @@
+//! DataFusion as this node runs it: one memory pool, one spill directory and two sets of threads for all
+//! queries.
+
+use super::error::from_df;
+use super::memory::QueryMemory;
+use super::push_down::PushDown;
+use super::threads::{Priority, ThreadSet};
+use crate::{Result, SqlError, SqlState};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::common::Result as DfResult;
+use datafusion::execution::disk_manager::DiskManagerBuilder;
+use datafusion::execution::memory_pool::MemoryPool;
+use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
+use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::execution::{SessionState, TaskContext};
+use datafusion::optimizer::{Optimizer, OptimizerRule};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::execution_plan::execute_stream;
+use datafusion::prelude::SessionConfig;
+use futures::StreamExt;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::task::JoinHandle;
+
+/// The least memory that queries together get: below it no sort can even spill.
+const LEAST_MEMORY: usize = 64 << 20;
+/// Memory that a sort keeps back for merging its spilled runs.
+const SORT_RESERVE: usize = 1 << 20;
+
+/// Memory that a query over large tables should find; so many of them run at once.
+const MEMORY_OF_ONE: usize = 64 << 20;
+/// A query that has waited so long for its turn runs anyway: its session may hold locks that others wait for.
+/// Nobody who waits for a lock keeps a turn: queries that lock rows need none, and one whose rows are not
+/// fetched meanwhile gives its own away (`UNREAD`).
+const PATIENCE: Duration = Duration::from_secs(300);
+/// A query whose rows nobody has fetched for so long gives its turn away.
+const UNREAD: Duration = Duration::from_secs(1);
+
+/// Calls of the user's functions that queries may wait for at once: each holds a thread.
+const MOST_CALLS: usize = 8192;
+
+/// One thread builds a join's hash table for all, up to so many rows divided by the threads that wait for it. Beyond,
+/// both sides are copied into partitions, which costs more than the wait while threads are few.
+const SHARED_TABLE_ROWS: usize = 4 << 20;
+/// Bytes of such a row: a key and a value.
+const NARROW_ROW: usize = 16;
+
+/// A join looks integers up in an array, without hashing, if they span no more than twice the rows of the query's largest
+/// table, and if the array takes no more than this part of the memory.
+const ARRAY_PART: usize = 64;
+
+/// Batches that wait for the session to send them.
+const BATCHES_AHEAD: usize = 2;
+
+/// Runs the queries of the batch executor. One per node.
+pub struct Engine {
+    /// For short queries: their rows come in the order in which the query is written, as far as it tells one.
+    short: SessionState,
+    /// For what runs more than once inside a query, and for queries of which one thread is enough.
+    single: SessionState,
+    /// For queries over large tables.
+    parallel: SessionState,
+    /// Those that may run at once: more would only take memory and processors from each other.
+    turns: Arc<Semaphore>,
+    calls: Semaphore,
+    /// The most places of a join's array.
+    array_places: usize,
+    /// Queries compute, and wait for the disk, on threads of their own: the network's stay free.
+    normal: ThreadSet,
+    low: ThreadSet,
+}
+
+/// Gives a session of DataFusion its planner. The second argument plans what runs inside a query more than once.
+pub(crate) type MakePlanner = fn(SessionStateBuilder, Option<SessionState>) -> SessionStateBuilder;
+
+/// How many threads a query gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Threads {
+    /// One, for few rows.
+    Short,
+    One,
+    All,
+}
+
+/// The batches of a running query; dropping it ends the query.
+pub struct Batches {
+    rows: mpsc::Receiver<DfResult<RecordBatch>>,
+    task: JoinHandle<()>,
+}
+
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Engine")
+    }
+}
+
+impl Engine {
+    /// `memory` bytes for queries, kept columns and what the store holds (`store_holds`). Half of it is for
+    /// the operators of all running queries together; what does not fit spills to the system's temporary
+    /// directory, or fails with 53200.
+    pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
+        let memory = memory.max(LEAST_MEMORY);
+        let runtime = RuntimeEnvBuilder::new()
+            .with_memory_pool(Arc::new(QueryMemory::new(memory, memory / 2)))
+            .with_disk_manager_builder(DiskManagerBuilder::default())
+            .build_arc()
+            .map_err(from_df)?;
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let single = state(&runtime, 1, None, planner);
+        let mut short = single.clone();
+        short.config_mut().options_mut().optimizer.join_reordering = false;
+        let parallel = state(&runtime, cores, Some(single.clone()), planner);
+        let turns = Arc::new(Semaphore::new((memory / 2 / MEMORY_OF_ONE).max(cores)));
+        Ok(Engine {
+            short,
+            single,
+            parallel,
+            turns,
+            calls: Semaphore::new(MOST_CALLS),
+            array_places: memory / ARRAY_PART / size_of::<u32>(),
+            normal: ThreadSet::new(Priority::Normal, cores, MOST_CALLS)?,
+            low: ThreadSet::new(Priority::Low, cores, MOST_CALLS)?,
+        })
+    }
+
+    /// What plans queries for so many threads.
+    pub fn session(&self, threads: Threads) -> &SessionState {
+        match threads {
+            Threads::Short => &self.short,
+            Threads::One => &self.single,
+            Threads::All => &self.parallel,
+        }
+    }
+
+    /// The memory that all queries share.
+    pub(super) fn memory_pool(&self) -> &Arc<dyn MemoryPool> {
+        &self.single.runtime_env().memory_pool
+    }
+
+    /// So many bytes are not there for queries now: rows in the store's cache, writes of open transactions, and
+    /// what the process uses beyond its limit.
+    pub(crate) fn others_hold(&self, bytes: usize) {
+        if let Some(memory) = self.memory_pool().downcast_ref::<QueryMemory>() {
+            memory.others_hold(bytes);
+        }
+    }
+
+    /// Ends all queries, and comes back when their threads have left the store.
+    pub async fn stop(&self) {
+        tokio::join!(self.normal.stop(), self.low.stop());
+    }
+
+    /// To be kept while a thread of a query waits for a function.
+    pub(crate) fn waiting_call(&self) -> Result<SemaphorePermit<'_>> {
+        self.calls.try_acquire().map_err(|_| {
+            let message = "too many queries are waiting for functions that they call";
+            SqlError::new(SqlState::INSUFFICIENT_RESOURCES, message)
+        })
+    }
+
+    /// Starts a query whose largest table has so many rows.
+    pub fn start(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        threads: Threads,
+        priority: Priority,
+        most_rows: f64,
+    ) -> Result<Batches> {
+        let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
+        let context = self.context(threads, most_rows);
+        let turns = (threads == Threads::All).then(|| self.turns.clone());
+        let run = async move {
+            let mut turn = match turns {
+                Some(turns) => tokio::time::timeout(PATIENCE, turns.acquire_owned()).await.ok(),
+                None => None,
+            };
+            let mut stream = match execute_stream(plan, context) {
+                Ok(stream) => stream,
+                Err(error) => return drop(sender.send(Err(error)).await),
+            };
+            while let Some(batch) = stream.next().await {
+                let place = match tokio::time::timeout(UNREAD, sender.reserve()).await {
+                    Ok(place) => place,
+                    Err(_) => {
+                        turn = None;
+                        sender.reserve().await
+                    }
+                };
+                let Ok(place) = place else { return };
+                place.send(batch);
+            }
+            drop(turn);
+        };
+        let task = match priority {
+            Priority::Normal => self.spawn(run)?,
+            Priority::Low => self.spawn_low(run)?,
+        };
+        Ok(Batches { rows, task })
+    }
+
+    fn context(&self, threads: Threads, most_rows: f64) -> Arc<TaskContext> {
+        let session = self.session(threads);
+        if threads != Threads::All {
+            return session.task_ctx();
+        }
+        let mut config = session.config().clone();
+        let places = &mut config.options_mut().execution.perfect_hash_join_small_build_threshold;
+        *places = self.array_places.min((2.0 * most_rows) as usize).max(*places);
+        Arc::new(TaskContext::from(session).with_session_config(config))
+    }
+
+    /// Runs work that may compute for long on the threads of queries.
+    pub fn spawn<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<JoinHandle<T>> {
+        self.normal.spawn(work)
+    }
+
+    /// The same below transactions, as are the tasks and threads that it starts. It should hold nothing for long that
+    /// a commit waits for.
+    pub(crate) fn spawn_low<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<JoinHandle<T>> {
+        self.low.spawn(work)
+    }
+}
+
+impl Batches {
+    /// The next batch; `None` at the end.
+    pub async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        match self.rows.recv().await {
+            Some(batch) => batch.map(Some).map_err(from_df),
+            None => match (&mut self.task).await {
+                Err(failed) if failed.is_panic() => {
+                    Err(SqlError::internal("the query ended in a fault of the server"))
+                }
+                _ => Ok(None),
+            },
+        }
+    }
+}
+
+impl Drop for Batches {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// A session of DataFusion over `partitions` partitions. `inner` plans what runs inside the query more
+/// than once.
+fn state(
+    runtime: &Arc<RuntimeEnv>,
+    partitions: usize,
+    inner: Option<SessionState>,
+    planner: MakePlanner,
+) -> SessionState {
+    let mut config = SessionConfig::new().with_target_partitions(partitions);
+    let options = config.options_mut();
+    options.execution.sort_spill_reservation_bytes = SORT_RESERVE;
+    // Names and types are ours; the nullability of a kernel's result is not tracked.
+    options.execution.skip_physical_aggregate_schema_check = true;
+    // Filters that a join or a sort makes while it runs must not outlive the run.
+    let once = inner.is_some();
+    options.optimizer.enable_join_dynamic_filter_pushdown = once;
+    options.optimizer.enable_topk_dynamic_filter_pushdown = once;
+    // It loses rows: see `exec::batch::scan::lead`.
+    options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
+    let tuning = &mut options.optimizer;
+    tuning.hash_join_single_partition_threshold_rows =
+        tuning.hash_join_single_partition_threshold_rows.max(SHARED_TABLE_ROWS / partitions);
+    tuning.hash_join_single_partition_threshold =
+        tuning.hash_join_single_partition_threshold_rows * NARROW_ROW;
+    // Joins keep the order that `lower::order` gave them.
+    let mut rules = Optimizer::new().rules;
+    rules.retain(|rule| rule.name() != "eliminate_cross_join");
+    let own: Arc<dyn OptimizerRule + Send + Sync> = Arc::new(PushDown::default());
+    rules.iter_mut().filter(|rule| rule.name() == own.name()).for_each(|rule| *rule = own.clone());
+    planner(SessionStateBuilder::new(), inner)
+        .with_optimizer_rules(rules)
+        .with_config(config)
+        .with_runtime_env(runtime.clone())
+        .with_analyzer_rules(vec![])
+        .build()
+}
+
+/// Bytes of stack that a thread running statements needs. An expression is evaluated on it, about 2.5 KiB a level, and
+/// `bind` lets it get 4,000 levels deep. Memory is used as far as a stack was ever full.
+pub const STACK: usize = 16 << 20;

@@ -1,0 +1,190 @@
+//! The memory of running queries: one pool per node, with the columns that scans keep (`columns`) and what the
+//! store holds for open transactions and for rows that were read last.
+//!
+//! An operator gets what it asks for while there is plenty. When three quarters of the operators' part are
+//! taken, one that can spill is held to a fair share. Kept columns take what nobody else needs, and go before
+//! anybody fails.
+
+use super::columns::ColumnStore;
+use datafusion::common::{DataFusionError, Result as DfResult};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
+use parking_lot::Mutex;
+use std::fmt;
+
+#[derive(Debug)]
+pub(crate) struct QueryMemory {
+    size: usize,
+    /// The most that operators may have.
+    operators: usize,
+    state: Mutex<State>,
+    pub columns: ColumnStore,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Bytes of operators, of kept columns, and of everything outside of the pool.
+    operators: usize,
+    columns: usize,
+    others: usize,
+    /// Operators that can spill.
+    spillers: usize,
+}
+
+/// Why an operator does not get what it asks for.
+enum Refused {
+    /// Kept columns have it.
+    Columns,
+    /// There is no more; so much is free.
+    Full(usize),
+}
+
+impl QueryMemory {
+    /// A pool of `size` bytes, of which operators may have `operators`.
+    pub(super) fn new(size: usize, operators: usize) -> QueryMemory {
+        QueryMemory { size, operators, state: Mutex::default(), columns: ColumnStore::default() }
+    }
+
+    /// Takes memory for a column to keep, if nobody has to give anything up for it but columns that no scan has
+    /// wanted since `scan`. A quarter of the pool stays free for operators: those that come should not have to
+    /// take columns away.
+    pub(crate) fn keep(&self, bytes: usize, scan: u64) -> bool {
+        loop {
+            {
+                let mut state = self.state.lock();
+                let others = (state.sum() - state.columns).max(state.others + self.size / 4);
+                if others + state.columns + bytes <= self.size {
+                    state.columns += bytes;
+                    return true;
+                }
+            }
+            match self.columns.give_up_unused_since(scan) {
+                Some(freed) => self.give_up(freed),
+                None => return false,
+            }
+        }
+    }
+
+    pub(crate) fn give_up(&self, bytes: usize) {
+        self.state.lock().columns -= bytes;
+    }
+
+    /// So much is held outside of the pool now. Columns give way to it.
+    pub(super) fn others_hold(&self, bytes: usize) {
+        self.state.lock().others = bytes;
+        while self.state.lock().sum() > self.size {
+            match self.columns.give_up_oldest() {
+                Some(freed) => self.give_up(freed),
+                None => return,
+            }
+        }
+    }
+
+    fn take(&self, reservation: &MemoryReservation, more: usize) -> Result<(), Refused> {
+        let mut state = self.state.lock();
+        let most = self.operators.min(self.size.saturating_sub(state.others) / 3 * 2);
+        let wanted = state.operators + more;
+        let plenty = wanted <= most / 4 * 3;
+        let share = most / state.spillers.max(1);
+        let fair = !reservation.consumer().can_spill() || reservation.size() + more <= share;
+        if !plenty && (!fair || wanted > most) {
+            return Err(Refused::Full(most.saturating_sub(state.operators)));
+        }
+        state.operators = wanted;
+        if state.sum() > self.size {
+            state.operators -= more;
+            return Err(Refused::Columns);
+        }
+        Ok(())
+    }
+}
+
+impl State {
+    /// Operators use about half as much again beside what they reserve: batches on their way between them.
+    fn sum(&self) -> usize {
+        self.operators + self.operators / 2 + self.columns + self.others
+    }
+}
+
+impl MemoryPool for QueryMemory {
+    fn name(&self) -> &str {
+        "queries"
+    }
+
+    fn register(&self, consumer: &MemoryConsumer) {
+        if consumer.can_spill() {
+            self.state.lock().spillers += 1;
+        }
+    }
+
+    fn unregister(&self, consumer: &MemoryConsumer) {
+        if consumer.can_spill() {
+            self.state.lock().spillers -= 1;
+        }
+    }
+
+    fn grow(&self, _: &MemoryReservation, additional: usize) {
+        self.state.lock().operators += additional;
+    }
+
+    fn shrink(&self, _: &MemoryReservation, shrink: usize) {
+        self.state.lock().operators -= shrink;
+    }
+
+    fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> DfResult<()> {
+        loop {
+            let left = match self.take(reservation, additional) {
+                Ok(()) => return Ok(()),
+                Err(Refused::Full(left)) => left,
+                Err(Refused::Columns) => match self.columns.give_up_oldest() {
+                    Some(bytes) => {
+                        self.give_up(bytes);
+                        continue;
+                    }
+                    None => 0,
+                },
+            };
+            let (wanted, name) = (reservation.size() + additional, reservation.consumer().name());
+            return Err(DataFusionError::ResourcesExhausted(format!(
+                "{name} needs {wanted} bytes; {left} of {} are free.",
+                self.operators
+            )));
+        }
+    }
+
+    fn reserved(&self) -> usize {
+        self.state.lock().sum()
+    }
+
+    fn memory_limit(&self) -> MemoryLimit {
+        MemoryLimit::Finite(self.size)
+    }
+}
+
+impl fmt::Display for QueryMemory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "queries({} bytes)", self.size)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    #[test]
+    fn operators_stay_within_their_part_and_the_store_counts() {
+        let memory = Arc::new(QueryMemory::new(1200, 600));
+        let pool: Arc<dyn MemoryPool> = memory.clone();
+        let one = MemoryConsumer::new("one").register(&pool);
+        assert!(one.try_grow(500).is_ok() && one.try_grow(101).is_err() && one.try_grow(100).is_ok());
+        assert!(memory.keep(300, 0) && !memory.keep(1, 0));
+        memory.give_up(300);
+        memory.others_hold(200);
+        assert!(memory.keep(100, 0) && !memory.keep(1, 0));
+        one.free();
+        assert!(memory.keep(600, 0) && !memory.keep(1, 0), "a quarter stays free for operators");
+        memory.give_up(600);
+        memory.others_hold(600);
+        assert!(one.try_grow(333).is_ok() && one.try_grow(1).is_err());
+    }
+}

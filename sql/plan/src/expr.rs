@@ -1,0 +1,27 @@
+//! The expression library: one way to evaluate a typed expression, whatever path runs it.
+//!
+//! `compile` turns the binder's tree into `Compiled`: columns become slots of a row of values,
+//! functions become kernel pointers, so that evaluation looks nothing up. The row executor and DML
+//! call `Compiled::eval` a row at a time; the batch executor lifts the same tree over arrays.
+//! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
+//!
+//! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
+//! `domain`: the checks of domains. `routine`: the bodies of the user's functions.
+
+mod builtin;
+mod call;
+mod compile;
+mod domain;
+mod eval;
+pub mod routine;
+pub mod set_function;
+mod special;
+
+pub use builtin::is_built;
+pub use call::{CallContext, UserFunctions};
+pub use compile::row_comparison;
+pub use compile::{Slots, compile};
+pub(crate) use domain::domain_condition;
+pub use domain::{DomainCheck, DomainRules, bind_domain_check};
+pub use eval::{Compiled, EvalContext};
+pub use set_function::{SetFunction, side_by_side, table_function};

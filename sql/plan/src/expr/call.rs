@@ -1,0 +1,172 @@
+//! What a call of a function may know beside its arguments.
+
+use super::DomainRules;
+use super::routine::{BoundSql, Calls, Rows};
+use crate::bind::Names;
+use crate::cancel::CancelToken;
+use crate::catalog::CatalogSnapshot;
+use crate::catalog::CollationProvider;
+use crate::expr::EvalContext;
+use crate::info::SessionInfo;
+use crate::info::effects::{Effect, SettingChange};
+use crate::kernels::Caller;
+use crate::kernels::KernelContext;
+use crate::kernels::random::Random;
+use crate::kernels::set::Rows as Values;
+use crate::parse::Piece;
+use crate::types::format::OutputFormat;
+use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
+use crate::{Oid, Result, SqlError};
+use std::sync::Arc;
+
+/// What a call may know beside its arguments.
+#[derive(Clone, Copy, Debug)]
+pub struct CallContext<'a> {
+    pub session: &'a SessionInfo,
+    pub fmt: &'a OutputFormat,
+    pub catalog: &'a CatalogSnapshot,
+    /// Where the expression may call functions of the user.
+    pub users: Option<&'a dyn UserFunctions>,
+    /// Where the expression stands in the body of one.
+    pub around: Option<&'a Calls<'a>>,
+}
+
+/// Runs the statements of the user's functions for an expression.
+pub trait UserFunctions: std::fmt::Debug + Sync {
+    /// The answers for arguments of the declared types: one, unless the function returns a set. Fails as it does.
+    /// `types` is what `bind::call_types` gives.
+    fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values>;
+
+    /// The first `most` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
+    fn read(
+        &self,
+        function: Oid,
+        text: &Piece,
+        bound: &BoundSql,
+        params: &[Datum],
+        most: usize,
+    ) -> Result<Option<Rows>>;
+
+    fn cancel(&self) -> &CancelToken;
+}
+
+impl<'a> CallContext<'a> {
+    pub fn new(session: &'a SessionInfo, catalog: &'a CatalogSnapshot) -> CallContext<'a> {
+        CallContext { session, fmt: &session.format, catalog, users: None, around: None }
+    }
+
+    /// Runs `work` under the settings and the role that earlier calls of the statement have left.
+    #[inline]
+    pub(super) fn with_current<T>(&self, work: impl FnOnce(&CallContext<'_>) -> T) -> T {
+        match self.session.updated(self.catalog) {
+            None => work(self),
+            Some(session) => work(&CallContext { session: &session, fmt: &session.format, ..*self }),
+        }
+    }
+
+    /// Lets the session call a function of the user.
+    pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
+        let users = self.users;
+        let users =
+            users.ok_or_else(|| SqlError::not_built("calling a user-defined function in this context"))?;
+        users.call(function, types, args)
+    }
+
+    /// Reads and prints values under the call's settings and catalog.
+    pub fn io(&self) -> Io<'_> {
+        Io { fmt: self.fmt, lookup: self, now: Some(self.session.transaction_start) }
+    }
+
+    /// For a call with arguments and a result of these types.
+    pub fn kernel<'c>(&'c self, args: &'c [Oid], result: Oid) -> KernelContext<'c> {
+        KernelContext { caller: self, fmt: self.fmt, args, result, columns: &[], collation: None }
+    }
+
+    pub fn names(&self) -> Names<'a> {
+        Names { catalog: self.catalog, session: self.session }
+    }
+}
+
+impl TypeLookup for CallContext<'_> {
+    fn enum_labels(&self, ty: Oid) -> Option<EnumLabels<'_>> {
+        self.catalog.enum_labels(ty)
+    }
+
+    fn array_element(&self, ty: Oid) -> Option<Oid> {
+        self.catalog.array_element(ty)
+    }
+
+    fn row_shape(&self, ty: Oid) -> Option<Arc<RowShape>> {
+        self.catalog.row_shape(ty)
+    }
+
+    fn domain_base(&self, ty: Oid) -> Option<TypeRef> {
+        self.catalog.domain_base(ty)
+    }
+
+    fn check_domain(&self, ty: Oid, value: &Datum) -> Result<()> {
+        DomainRules::of(self.catalog, ty)?.check(&EvalContext { call: *self, params: &[] }, value)
+    }
+
+    fn type_name(&self, ty: Oid) -> Option<String> {
+        self.names().type_name(ty)
+    }
+
+    fn reg_input(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
+        self.names().reg_input(ty, name)
+    }
+
+    fn reg_output(&self, ty: Oid, value: Oid) -> Option<String> {
+        self.names().reg_output(ty, value)
+    }
+
+    fn acl_item(&self, text: &str) -> Result<String> {
+        self.names().acl_item(text)
+    }
+}
+
+impl Caller for CallContext<'_> {
+    fn transaction_start(&self) -> i64 {
+        self.session.transaction_start
+    }
+
+    fn statement_start(&self) -> i64 {
+        self.session.statement_start
+    }
+
+    fn setting(&self, name: &str) -> Option<&str> {
+        self.session.settings.get(name).map(String::as_str)
+    }
+
+    fn set(&self, name: &str, value: String) {
+        self.session.effects.ask(Effect::Setting(SettingChange {
+            name: name.to_owned(),
+            value,
+            local: false,
+        }));
+    }
+
+    fn random(&self) -> &Random {
+        &self.session.random
+    }
+
+    fn collation_locale(&self, collation: Oid) -> Option<Option<&str>> {
+        Some(match &self.catalog.user_collation(collation)?.provider {
+            CollationProvider::Icu { locale } => Some(locale),
+            CollationProvider::Libc { .. } => None,
+        })
+    }
+
+    fn query(&self, text: &str) -> Result<Vec<Datum>> {
+        let users =
+            self.users.ok_or_else(|| SqlError::not_built("a function that runs a query in this place"))?;
+        users.call(Oid::RUN_QUERY, &[Oid::TEXT], &[Datum::text(text)])?.collect()
+    }
+}
+
+/// Where the caller stands on its thread's stack.
+#[inline(never)]
+pub(crate) fn stack_address() -> usize {
+    let here = 0_u8;
+    std::ptr::from_ref(std::hint::black_box(&here)).addr()
+}

@@ -1,0 +1,123 @@
+//! Values of domains: the conditions that they have to meet, compiled once per catalog snapshot.
+
+use super::call::stack_address;
+use super::{Compiled, EvalContext, compile};
+use crate::bind::{Kept, bind_stored_condition};
+use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
+use crate::ir::Expr;
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::cell::Cell;
+use std::sync::Arc;
+
+/// Bytes of stack that checks inside of each other may take: a function in one may make a value of the same domain.
+const MOST_STACK: usize = 2 << 20;
+
+thread_local! {
+    /// The address of the stack at the outermost check that this thread is in.
+    static OUTERMOST: Cell<Option<usize>> = const { Cell::new(None) };
+}
+
+/// Lives as long as a check runs; has what `OUTERMOST` was before.
+struct Inside(Option<usize>);
+
+impl Inside {
+    fn enter() -> Result<Inside> {
+        let (here, outermost) = (stack_address(), OUTERMOST.get());
+        if outermost.is_some_and(|outermost| outermost.abs_diff(here) > MOST_STACK) {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        }
+        OUTERMOST.set(outermost.or(Some(here)));
+        Ok(Inside(outermost))
+    }
+}
+
+impl Drop for Inside {
+    fn drop(&mut self) {
+        OUTERMOST.set(self.0);
+    }
+}
+
+/// A CHECK of a domain, over the value alone.
+#[derive(Debug)]
+pub struct DomainCheck(Compiled);
+
+impl DomainCheck {
+    /// Whether a value passes: the condition is true or null.
+    pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
+        let _inside = Inside::enter()?;
+        let verdict = self.0.eval(eval, std::slice::from_ref(value))?;
+        Ok(!matches!(verdict, Datum::Bool(false)))
+    }
+}
+
+/// Binds the text of a domain's check; in it, `value` is the value.
+pub fn bind_domain_check(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<DomainCheck> {
+    compile(&domain_condition(catalog, base, text)?, &|_| Some(0)).map(DomainCheck)
+}
+
+pub(crate) fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
+    bind_stored_condition(catalog, text, &domain_row(base), Kept::Check)
+}
+
+/// Everything that a domain asks of a value, its base domains' conditions first.
+#[derive(Debug)]
+pub struct DomainRules {
+    oid: Oid,
+    name: String,
+    levels: Vec<Level>,
+}
+
+#[derive(Debug)]
+struct Level {
+    not_null: bool,
+    checks: Vec<(String, DomainCheck)>,
+}
+
+impl DomainRules {
+    /// The conditions of a domain, compiled once per snapshot.
+    pub fn of(catalog: &CatalogSnapshot, domain: Oid) -> Result<Arc<DomainRules>> {
+        catalog.compiled.get_or_make(domain, || DomainRules::new(catalog, domain).map(Arc::new))
+    }
+
+    fn new(catalog: &CatalogSnapshot, domain: Oid) -> Result<DomainRules> {
+        let mut levels = vec![];
+        let mut oid = domain;
+        while let Some(domain) = catalog.domain(oid) {
+            let check = |c: &crate::catalog::CheckConstraint| {
+                Ok((c.name.clone(), bind_domain_check(catalog, domain.base, &c.expr)?))
+            };
+            levels.push(Level {
+                not_null: domain.not_null,
+                checks: domain.checks.iter().map(check).collect::<Result<_>>()?,
+            });
+            oid = domain.base.oid;
+        }
+        levels.reverse();
+        let name = catalog.get(domain).map_or_else(String::new, |d| d.name().to_owned());
+        Ok(DomainRules { oid: domain, name, levels })
+    }
+
+    /// 23502 or 23514 for a value that the domain does not have.
+    pub fn check(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<()> {
+        for level in &self.levels {
+            let refused = |code, message| {
+                let ty = eval.call.catalog.type_by_oid(self.oid);
+                let schema = ty.map_or_else(String::new, |ty| schema_name(eval.call.catalog, ty.schema));
+                SqlError::new(code, message).with_schema(schema).with_data_type(self.name.clone())
+            };
+            if level.not_null && value.is_null() {
+                let message = format!("domain {} does not allow null values", self.name);
+                return Err(refused(SqlState::NOT_NULL_VIOLATION, message));
+            }
+            for (name, check) in &level.checks {
+                if !check.holds(eval, value)? {
+                    let message =
+                        format!("value for domain {} violates check constraint \"{name}\"", self.name);
+                    return Err(refused(SqlState::CHECK_VIOLATION, message).with_constraint(name.clone()));
+                }
+            }
+        }
+        Ok(())
+    }
+}

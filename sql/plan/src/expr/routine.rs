@@ -1,0 +1,36 @@
+//! The user's functions in PL/pgSQL and SQL, as far as they only compute.
+//!
+//! A body is a `Program`, and a `machine` runs it until it is done or needs a statement. It has two drivers. `in_place` runs it
+//! inside of an expression, on the thread that evaluates this; what it cannot do there is begun anew by the other one,
+//! `crate::plpgsql`, which has the session's transaction. That is safe because nothing that happens in place leaves a trace.
+//!
+//! - `signature`: what a function takes and gives. `store`: the routines of a catalog snapshot.
+//! - `frame`: variables. `piece`: SQL bound to their types. `convert`: values as those of other types.
+//! - `regions`: loops and handlers. `rows`: what becomes of a statement's rows. `raise`, also the context of errors.
+
+mod convert;
+mod frame;
+mod in_place;
+mod machine;
+mod piece;
+mod raise;
+mod regions;
+mod rows;
+mod signature;
+mod store;
+
+pub use frame::Typed;
+pub use in_place::Calls;
+pub(super) use in_place::call;
+pub use machine::{Env, Machine, Stop};
+pub use piece::BoundSql;
+pub use piece::within_piece;
+pub use raise::{extra_check, shown_place};
+pub use rows::Rows;
+pub(super) use rows::check_fields;
+pub use rows::shape_of;
+pub use store::Routine;
+pub(super) use store::Site;
+
+/// A value with its type.
+pub type Value = (crate::types::Datum, crate::types::TypeRef);

@@ -1,0 +1,246 @@
+//! The variables of a running body, and what is put into them.
+
+use super::convert::with_names;
+use super::{Env, Value};
+use crate::bind::{self, BindContext, ParamTypes, not_assigned};
+use crate::catalog::CatalogSnapshot;
+use crate::oid::derived::row_type;
+use crate::parse::plpgsql::program::{Declared, Part, Slot, Target};
+use crate::types::array::MAX_ITEMS;
+use crate::types::{Datum, Record, RowField, RowShape, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
+
+/// What the values of a variable are.
+#[derive(Clone, Debug)]
+pub struct Typed {
+    /// The base type of `domain`, where there is one.
+    pub ty: TypeRef,
+    pub(super) domain: Option<Oid>,
+    /// The fields of rows. A record that nothing was put into has none.
+    pub(super) row: Option<Arc<RowShape>>,
+    /// It takes the type and the fields of what is put into it.
+    pub(super) is_record: bool,
+}
+
+#[derive(Debug)]
+pub struct Frame {
+    pub values: Vec<Datum>,
+    pub types: Vec<Typed>,
+    /// What a trigger's function finds as tables, by the names of their parameters.
+    pub tables: Vec<(String, Slot)>,
+}
+
+impl Typed {
+    /// Of a type that is neither a domain nor a named row.
+    pub fn plain(ty: TypeRef) -> Typed {
+        Typed { ty, domain: None, row: None, is_record: ty.oid == Oid::RECORD }
+    }
+
+    pub(super) fn of(catalog: &CatalogSnapshot, ty: TypeRef) -> Typed {
+        let base = catalog.base_type(ty);
+        let domain = catalog.domain(ty.oid).map(|_| ty.oid);
+        Typed { domain, row: catalog.row_shape(base.oid), ..Typed::plain(base) }
+    }
+
+    /// As `of`, for fields and elements, which are asked at every assignment.
+    pub(super) fn of_part(catalog: &CatalogSnapshot, ty: TypeRef) -> Typed {
+        if ty.oid < Oid::FIRST_USER { Typed::plain(ty) } else { Typed::of(catalog, ty) }
+    }
+
+    /// A record that holds rows of a type.
+    pub fn record(ty: Oid, row: Option<Arc<RowShape>>) -> Typed {
+        Typed { ty: TypeRef::of(ty), domain: None, row, is_record: true }
+    }
+
+    pub(super) fn is_row(&self) -> bool {
+        self.is_record || self.row.is_some()
+    }
+
+    /// The place of a field in the rows of the variable `name`.
+    pub(super) fn field(&self, name: &str, field: &str) -> Result<(usize, &Arc<RowShape>)> {
+        let shape = match &self.row {
+            Some(shape) => shape,
+            None if self.is_record => return Err(not_assigned(name)),
+            None => {
+                let message = format!("\"{name}.{field}\" is not a known variable");
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+            }
+        };
+        let at = shape.names.iter().position(|known| known == field).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_COLUMN, format!("record \"{name}\" has no field \"{field}\""))
+        })?;
+        Ok((at, shape))
+    }
+}
+
+/// The fields of a row that no type names; `known` where it has just these.
+fn shape_of_row(row: &Record, known: Option<&Arc<RowShape>>) -> Arc<RowShape> {
+    let fits = |shape: &&Arc<RowShape>| {
+        shape.fields.iter().map(|field| field.base.oid).eq(row.iter().map(|(ty, _)| *ty))
+            && shape.names.iter().enumerate().all(|(at, name)| *name == row.name(at))
+    };
+    known.filter(fits).cloned().unwrap_or_else(|| {
+        let field = |(number, (ty, _)): (i16, &(Oid, Datum))| RowField {
+            number,
+            ty: TypeRef::of(*ty),
+            base: TypeRef::of(*ty),
+        };
+        let names = (0..row.len()).map(|at| row.name(at)).collect();
+        Arc::new(RowShape { fields: (1..).zip(row.iter()).map(field).collect(), names, slots: row.len() })
+    })
+}
+
+impl Frame {
+    pub(super) fn new(types: &[Typed]) -> Frame {
+        Frame { values: vec![Datum::Null; types.len()], types: types.to_vec(), tables: vec![] }
+    }
+
+    /// Gives a variable a value of its own type.
+    #[inline]
+    pub(super) fn give(&mut self, slot: Slot, value: Datum) {
+        let typed = &mut self.types[slot];
+        if let (Datum::Record(row), true) = (&value, typed.is_record) {
+            typed.row = Some(shape_of_row(row, typed.row.as_ref()));
+        }
+        self.values[slot] = match &typed.row {
+            Some(shape) => with_names(value, shape),
+            None => value,
+        };
+    }
+
+    /// Lets a variable begin anew.
+    pub(super) fn declare(&mut self, env: &Env<'_>, slot: Slot, value: Option<Value>) -> Result<()> {
+        let variable = &env.routine.program.variables[slot];
+        self.types[slot] = match &variable.ty {
+            Declared::Like(other, None) if self.types[*other].is_record => Typed::record(Oid::RECORD, None),
+            Declared::Like(other, None) => self.types[*other].clone(),
+            Declared::Like(other, Some(field)) => {
+                let (at, shape) = self.types[*other].field(env.name_of(*other), field)?;
+                Typed::of(env.call.catalog, shape.fields[at].ty)
+            }
+            named => match env.routine.declared[slot].get() {
+                Some(typed) => typed.clone(),
+                None => {
+                    let typed = Typed::of(env.call.catalog, type_named(env, named)?);
+                    env.routine.declared[slot].get_or_init(|| typed).clone()
+                }
+            },
+        };
+        self.values[slot] = match variable.ty {
+            Declared::Cursor => Datum::text(&variable.name),
+            _ => Datum::Null,
+        };
+        match value {
+            Some(value) => self.set(env, slot, value),
+            None => env.check_domain(self.types[slot].domain, &Datum::Null),
+        }
+    }
+
+    /// Assigns to a variable as a whole.
+    #[inline]
+    pub(super) fn set(&mut self, env: &Env<'_>, slot: Slot, (value, from): Value) -> Result<()> {
+        if value.is_null() && env.routine.program.variables[slot].not_null {
+            let name = env.name_of(slot);
+            let message = format!("null value cannot be assigned to variable \"{name}\" declared NOT NULL");
+            return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        }
+        if self.types[slot].is_record {
+            return self.set_record(env, slot, (value, from));
+        }
+        self.values[slot] = env.converted((value, from), &self.types[slot])?;
+        Ok(())
+    }
+
+    fn set_record(&mut self, env: &Env<'_>, slot: Slot, (value, from): Value) -> Result<()> {
+        let named = if from.oid == Oid::RECORD { None } else { env.call.catalog.row_shape(from.oid) };
+        let (value, typed) = match (value, named) {
+            (value, Some(shape)) => (with_names(value, &shape), Typed::record(from.oid, Some(shape))),
+            (Datum::Record(row), None) => {
+                let shape = shape_of_row(&row, self.types[slot].row.as_ref());
+                (Datum::Record(row), Typed::record(Oid::RECORD, Some(shape)))
+            }
+            (value, None) => {
+                let typed = Typed::record(Oid::RECORD, None);
+                (env.converted((value, from), &typed)?, typed)
+            }
+        };
+        (self.values[slot], self.types[slot]) = (value, typed);
+        Ok(())
+    }
+
+    /// Assigns to a variable or to a part of it, whose subscripts have these values.
+    #[inline]
+    pub(super) fn assign(
+        &mut self,
+        env: &Env<'_>,
+        target: &Target,
+        subscripts: &[Value],
+        value: Value,
+    ) -> Result<()> {
+        match &target.path[..] {
+            [] => self.set(env, target.slot, value),
+            path => self.store(env, (target.slot, path), subscripts, value),
+        }
+    }
+
+    fn store(
+        &mut self,
+        env: &Env<'_>,
+        (slot, path): (Slot, &[Part]),
+        subscripts: &[Value],
+        value: Value,
+    ) -> Result<()> {
+        let typed = &self.types[slot];
+        // An element of a list, or the one behind its end: filling an array does not copy it each time.
+        if let ([Part::Subscripts(shape)], [(Datum::Int4(index), _)], None) = (path, subscripts, typed.domain)
+            && shape == "i"
+            && let Datum::Array(array) = &mut self.values[slot]
+            && let [dim] = array.dims[..]
+            && let Some(at) = index.checked_sub(dim.lower).and_then(|at| usize::try_from(at).ok())
+            && at <= array.items.len()
+            && i64::from(dim.len) < MAX_ITEMS
+            && *index < i32::MAX
+            && let Some(element) = env.element_of(typed.ty)
+        {
+            let value = env.converted(value, &Typed::of_part(env.call.catalog, element))?;
+            let array = Arc::make_mut(array);
+            match array.items.get_mut(at) {
+                Some(item) => *item = value,
+                None => {
+                    array.items.push(value);
+                    array.dims[0].len += 1;
+                }
+            }
+            return Ok(());
+        }
+        let whole = (self.values[slot].clone(), typed);
+        self.values[slot] = env.stored(env.name_of(slot), whole, (path, subscripts), value)?;
+        Ok(())
+    }
+
+    /// The type of a variable, or of a field of it.
+    pub(super) fn type_of(&self, env: &Env<'_>, target: &Target) -> Result<Typed> {
+        let mut typed = self.types[target.slot].clone();
+        for part in &target.path {
+            let Part::Field(field) = part else { break };
+            let (at, shape) = typed.field(env.name_of(target.slot), field)?;
+            typed = Typed::of_part(env.call.catalog, shape.fields[at].ty);
+        }
+        Ok(typed)
+    }
+}
+
+/// The type that a declaration names.
+fn type_named(env: &Env<'_>, declared: &Declared) -> Result<TypeRef> {
+    let (catalog, session, mut params) = (env.call.catalog, env.call.session, ParamTypes::default());
+    let cx = &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };
+    match declared {
+        Declared::Builtin(oid) => Ok(TypeRef::of(*oid)),
+        Declared::Cursor => Ok(TypeRef::of(Oid::REFCURSOR)),
+        Declared::Type(name) => bind::resolve_type(cx, name),
+        Declared::RowOf(table) => Ok(TypeRef::of(row_type(bind::resolve_relation(cx, table)?.oid()))),
+        Declared::LikeColumn(column) => bind::resolve_column_type(cx, column),
+        Declared::Like(..) | Declared::Given => Err(SqlError::internal("a declaration that names no type")),
+    }
+}

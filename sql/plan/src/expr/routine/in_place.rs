@@ -1,0 +1,203 @@
+//! A call inside of an expression, on the thread that evaluates it.
+//!
+//! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
+//! At anything else the outermost call is given up, with the notices that it had, and the session makes it anew.
+
+use super::machine::TURNS_AT_ONCE;
+use super::piece::Way;
+use super::{Env, Machine, Routine, Rows, Site, Stop, within_piece};
+use crate::cancel::CancelToken;
+use crate::error::Notice;
+use crate::expr::CallContext;
+use crate::expr::call::stack_address;
+use crate::parse::plpgsql::program::{Command, Op, PieceId, Source};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
+
+/// Turns of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
+const MOST_TURNS: u32 = 1 << 21;
+
+/// What a query or a handled error counts as.
+const TURNS_OF_MUCH: u32 = 16;
+
+/// Bytes of stack that calls inside of each other may take. `resources::STACK` leaves as much beside the deepest expression.
+const MOST_STACK: usize = 4 << 20;
+
+/// Rows of one statement that are read in place.
+const MOST_ROWS: usize = 1024;
+
+/// What the calls inside of one call share. One thread uses it: it has atomics only to be part of what threads may share.
+#[derive(Debug)]
+pub struct Calls<'a> {
+    /// That of the outermost routine, and so of all.
+    pub(super) shelf: u64,
+    cancel: Option<&'a CancelToken>,
+    /// The address of the stack at the outermost call.
+    stack: usize,
+    turns: AtomicU32,
+    is_given_up: AtomicBool,
+    notices: Mutex<Vec<Notice>>,
+}
+
+impl<'a> Calls<'a> {
+    pub fn new(routine: &Routine, cancel: Option<&'a CancelToken>) -> Calls<'a> {
+        Calls {
+            shelf: routine.shelf,
+            cancel,
+            stack: stack_address(),
+            turns: AtomicU32::new(0),
+            is_given_up: AtomicBool::new(false),
+            notices: Mutex::default(),
+        }
+    }
+
+    pub fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(self.notices.get_mut())
+    }
+
+    pub(super) fn tell(&self, notice: Notice) {
+        self.notices.lock().push(notice);
+    }
+
+    pub(super) fn told(&self) -> usize {
+        self.notices.lock().len()
+    }
+
+    pub(super) fn forget_since(&self, told: usize) {
+        self.notices.lock().truncate(told);
+    }
+
+    pub(super) fn is_given_up(&self) -> bool {
+        self.is_given_up.load(Relaxed)
+    }
+
+    /// The error is seen only where no session can make the call.
+    fn give_up(&self) -> SqlError {
+        self.is_given_up.store(true, Relaxed);
+        SqlError::not_built("a function that runs statements, or for long, in this place")
+    }
+
+    fn spend(&self, turns: u32) -> Result<()> {
+        let spent = self.turns.load(Relaxed).saturating_add(turns);
+        self.turns.store(spent, Relaxed);
+        if spent > MOST_TURNS {
+            return Err(self.give_up());
+        }
+        self.cancel.map_or(Ok(()), CancelToken::check)
+    }
+}
+
+/// The value of a call.
+pub(in crate::expr) fn call(
+    site: &Site,
+    function: Oid,
+    types: &[Oid],
+    args: &[Datum],
+    cx: &CallContext<'_>,
+) -> Result<Datum> {
+    let routine = site.routine(function, types, cx)?.filter(|routine| routine.signature.may_run_in_place);
+    if let Some(calls) = cx.around {
+        if stack_address().abs_diff(calls.stack) > MOST_STACK {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        }
+        let Some(routine) = routine else { return Err(calls.give_up()) };
+        return run(&routine, args, cx, calls);
+    }
+    // The session knows of settings that earlier calls of this statement have changed.
+    if let Some(routine) = routine.filter(|_| cx.users.is_none() || cx.session.is_current()) {
+        let mut calls = Calls::new(&routine, cx.users.map(|users| users.cancel()));
+        let answer = run(&routine, args, cx, &calls);
+        if !calls.is_given_up() || cx.users.is_none() {
+            calls.take_notices().into_iter().for_each(|notice| cx.session.effects.tell(notice));
+            return answer;
+        }
+    }
+    Ok(cx.answers(function, types, args)?.next().transpose()?.unwrap_or(Datum::Null))
+}
+
+fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_>) -> Result<Datum> {
+    let signature = &routine.signature;
+    if signature.strict && args.iter().any(Datum::is_null) {
+        return Ok(Datum::Null);
+    }
+    // What a volatile function calls has to see newer rows than the query does.
+    let env =
+        Env::new(routine, CallContext { users: cx.users.filter(|_| !signature.is_volatile), ..*cx }, calls);
+    let mut machine = Machine::new(routine, args);
+    loop {
+        let served = match machine.run(&env) {
+            Ok(Stop::Done(value)) => return calls.spend(machine.turns + 1).map(|()| value),
+            Ok(stop) => serve(&mut machine, &env, stop),
+            Err(error) => Err(error),
+        };
+        match served {
+            Ok(None) => {}
+            Ok(Some(value)) => return Ok(value),
+            Err(error) if calls.is_given_up() => return Err(error),
+            Err(error) => {
+                machine.recover(&env, error)?;
+                // Handlers may call again without end, and never return.
+                calls.spend(TURNS_OF_MUCH)?;
+            }
+        }
+    }
+}
+
+/// Does what a machine has stopped for; the function's value if that ends it.
+fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datum>> {
+    let program = &env.routine.program;
+    match (stop, &program.code[machine.at].op) {
+        (Stop::Pause, _) => env.calls.spend(TURNS_AT_ONCE)?,
+        (Stop::Value(piece), _) => {
+            let rows = read(machine, env, piece, 2)?;
+            machine.take_value(&program.pieces[piece], rows)?;
+        }
+        (Stop::Command, Op::Command(Command::Run { source: Source::Query(piece), into: Some(into) })) => {
+            let rows = read(machine, env, *piece, env.rows_wanted(into))?;
+            machine.row_count = rows.rows.len() as u64;
+            machine.set_found(env.routine, !rows.rows.is_empty());
+            machine
+                .take_into(env, into, rows, &|machine| machine.variables_of(env, &program.pieces[*piece]))?;
+        }
+        (Stop::Command, Op::Command(Command::Perform(piece))) => {
+            machine.row_count = read(machine, env, *piece, MOST_ROWS)?.rows.len() as u64;
+            machine.set_found(env.routine, machine.row_count > 0);
+        }
+        (Stop::Command, Op::Command(Command::Rows(Source::Query(piece)))) => {
+            let rows = read(machine, env, *piece, MOST_ROWS)?;
+            machine.begin_rows(rows, false);
+        }
+        (Stop::Command, Op::Command(Command::Answer(piece))) => {
+            return env.first_as_answer(read(machine, env, *piece, 1)?).map(Some);
+        }
+        _ => return Err(env.calls.give_up()),
+    }
+    Ok(None)
+}
+
+/// The first rows of a query. `MOST_ROWS` stands for all.
+fn read(machine: &Machine, env: &Env<'_>, piece: PieceId, most: usize) -> Result<Rows> {
+    let (bound, program) = (machine.frame.bound(env, piece)?, &env.routine.program);
+    let sql = &program.pieces[piece];
+    let rows = match (&bound.way, env.call.users, env.routine.signature.function) {
+        _ if env.calls.is_given_up() => Ok(None),
+        (Way::Refused(error), ..) => Err(error.clone()),
+        (Way::Computed { shape, .. }, ..) => {
+            let row = |(value, _)| Rows { shape: shape.clone(), rows: vec![vec![value]] };
+            machine.computed(env, piece).map(|value| value.map(row))
+        }
+        (Way::Reads, Some(users), Some(function)) => {
+            env.calls.spend(TURNS_OF_MUCH)?;
+            users.read(function, &sql.text, &bound, &machine.frame.arguments(&bound), most)
+        }
+        _ => Ok(None),
+    };
+    match rows {
+        Ok(Some(rows)) if rows.rows.len() < MOST_ROWS => Ok(rows),
+        Ok(_) => Err(env.calls.give_up()),
+        Err(error) if program.is_sql => Err(error),
+        Err(error) => Err(within_piece(error, sql)),
+    }
+}

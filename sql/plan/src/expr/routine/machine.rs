@@ -1,0 +1,203 @@
+//! A running body: its instructions one after the other, until one needs what only a driver has.
+
+use super::frame::Frame;
+use super::piece::Way;
+use super::regions::Region;
+use super::{Calls, Routine, Typed, Value};
+use crate::expr::{CallContext, EvalContext};
+use crate::parse::plpgsql::program::{Address, Failure, Op, PieceId, Slot};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState};
+
+/// Turns of loops after which the driver looks whether the body may go on.
+pub(super) const TURNS_AT_ONCE: u32 = 1024;
+
+/// What a machine works with. It is made anew whenever a statement may have changed it.
+pub struct Env<'a> {
+    pub routine: &'a Routine,
+    /// Its `around` is `calls`.
+    pub call: CallContext<'a>,
+    pub(super) calls: &'a Calls<'a>,
+}
+
+#[derive(Debug)]
+pub struct Machine {
+    pub frame: Frame,
+    /// The instruction in hand, and the one after it.
+    pub at: Address,
+    pub(super) next: Address,
+    pub operands: Vec<Value>,
+    pub(super) regions: Vec<Region>,
+    /// So many of the outermost regions are not left without a stop: the driver keeps something for the last of them.
+    pub watched: usize,
+    /// The value that `Stop::Value` has asked for.
+    pub(super) given: Option<Value>,
+    /// Rows of the last statement.
+    pub row_count: u64,
+    /// Since the last `Stop::Pause`.
+    pub(super) turns: u32,
+    /// The error on its way tells already where in this body it came from.
+    pub(super) is_placed: bool,
+}
+
+/// Why a machine does not go on by itself.
+#[derive(Debug)]
+pub enum Stop {
+    /// It has returned. A function that returns a set has no value of its own.
+    Done(Datum),
+    /// One more answer of a set.
+    Next(Datum),
+    /// The value of an expression takes a statement: `take_value`.
+    Value(PieceId),
+    /// The instruction in hand is a command.
+    Command,
+    /// The innermost region has used up its rows: `more_rows`.
+    Rows,
+    /// It has left a region that is watched.
+    Left,
+    Pause,
+}
+
+impl<'a> Env<'a> {
+    pub fn new(routine: &'a Routine, call: CallContext<'a>, calls: &'a Calls<'a>) -> Env<'a> {
+        Env { routine, call: CallContext { around: Some(calls), ..call }, calls }
+    }
+
+    pub(crate) fn name_of(&self, slot: Slot) -> &'a str {
+        &self.routine.program.variables[slot].name
+    }
+}
+
+impl Machine {
+    /// A body at its beginning, with the arguments of a call.
+    pub fn new(routine: &Routine, args: &[Datum]) -> Machine {
+        let mut frame = Frame::new(&routine.signature.variables);
+        for (slot, value) in routine.signature.inputs.iter().zip(args) {
+            frame.give(*slot, value.clone());
+        }
+        frame.values[routine.program.found] = Datum::Bool(false);
+        Machine {
+            frame,
+            at: 0,
+            next: 0,
+            operands: vec![],
+            regions: vec![],
+            watched: 0,
+            given: None,
+            row_count: 0,
+            turns: 0,
+            is_placed: false,
+        }
+    }
+
+    /// Goes on to the next stop. After an error: `recover`.
+    pub fn run(&mut self, env: &Env<'_>) -> Result<Stop> {
+        loop {
+            self.at = self.next;
+            let instruction = &env.routine.program.code[self.at];
+            let value = match instruction.value {
+                None => None,
+                Some(_) if self.given.is_some() => self.given.take(),
+                Some(piece) => match self.computed(env, piece)? {
+                    None => return Ok(Stop::Value(piece)),
+                    value => value,
+                },
+            };
+            self.next += 1;
+            if let Some(stop) = self.apply(env, &instruction.op, value)? {
+                return Ok(stop);
+            }
+        }
+    }
+
+    /// The value of an expression; `None`: it, or a function in it, needs a statement.
+    #[inline]
+    pub(super) fn computed(&self, env: &Env<'_>, piece: PieceId) -> Result<Option<Value>> {
+        let bound = self.frame.bound(env, piece)?;
+        let Way::Computed { value, ty, calls, .. } = &bound.way else { return Ok(None) };
+        let told = if *calls { env.calls.told() } else { 0 };
+        match value.eval(&EvalContext { call: env.call, params: &self.frame.values }, &[]) {
+            Ok(value) => Ok(Some((value, *ty))),
+            Err(_) if *calls && env.calls.is_given_up() => {
+                env.calls.forget_since(told);
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// A flat match over the operations: every one stands once.
+    #[inline]
+    fn apply(&mut self, env: &Env<'_>, op: &Op, value: Option<Value>) -> Result<Option<Stop>> {
+        match (op, value) {
+            (Op::Assign(target), Some(value)) => {
+                self.frame.assign(env, target, &self.operands, value)?;
+                self.operands.clear();
+            }
+            (Op::Unless(to), Some(value)) => {
+                if !holds(env, value)? {
+                    self.next = *to;
+                }
+            }
+            (Op::Leave { depth, to }, when) => {
+                if when.map_or(Ok(true), |when| holds(env, when))? {
+                    self.next = *to;
+                    return Ok(self.leave(env, *depth));
+                }
+            }
+            (Op::Again(to), _) => {
+                (self.next, self.turns) = (*to, (self.turns + 1) % TURNS_AT_ONCE);
+                return Ok((self.turns == 0).then_some(Stop::Pause));
+            }
+            (Op::Turn { targets, end }, _) => return self.turn(env, targets, *end),
+            (Op::Declare(slot), value) => self.frame.declare(env, *slot, value)?,
+            (Op::Push, Some(value)) => self.operands.push(value),
+            (Op::Subject(slot), Some((value, ty))) => {
+                self.frame.types[*slot] = Typed::plain(ty);
+                self.frame.give(*slot, value);
+            }
+            (Op::Count { reverse }, _) => self.count(env, *reverse)?,
+            (Op::Elements { slice, first }, Some(value)) => self.elements(env, value, *slice, first)?,
+            (Op::Try { .. }, _) => self.regions.push(Region::Try(self.at)),
+            (Op::Return, value) => return self.give_back(env, value).map(|value| Some(Stop::Done(value))),
+            (Op::Next, value) => return self.next_answer(env, value).map(|value| Some(Stop::Next(value))),
+            (Op::Raise(raise), _) => self.raise(env, raise)?,
+            (Op::Asserting(to), _) => {
+                if env.is_set("plpgsql.check_asserts") == Some(false) {
+                    self.next = *to;
+                }
+            }
+            (Op::Fail(failure), message) => return Err(failed(env, *failure, message)),
+            (Op::Diagnostic(target, item), _) => self.diagnostic(env, target, *item)?,
+            (Op::Command(_), _) => return Ok(Some(Stop::Command)),
+            (Op::Assign(_) | Op::Unless(_) | Op::Push | Op::Subject(_) | Op::Elements { .. }, None) => {
+                return Err(SqlError::internal("an instruction without its value"));
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn set_found(&mut self, routine: &Routine, found: bool) {
+        self.frame.values[routine.program.found] = Datum::Bool(found);
+    }
+}
+
+#[inline]
+fn holds(env: &Env<'_>, condition: Value) -> Result<bool> {
+    Ok(matches!(env.value_as(condition, Oid::BOOL)?, Datum::Bool(true)))
+}
+
+fn failed(env: &Env<'_>, failure: Failure, message: Option<Value>) -> SqlError {
+    match failure {
+        Failure::Assertion => {
+            let message = message.and_then(|message| env.shown(&message));
+            SqlError::new(SqlState::ASSERT_FAILURE, message.unwrap_or_else(|| "assertion failed".to_owned()))
+        }
+        Failure::NoCase => SqlError::new(SqlState::CASE_NOT_FOUND, "case not found")
+            .with_hint("CASE statement is missing ELSE part."),
+        Failure::NoReturn(body) => SqlError::new(
+            SqlState::FUNCTION_EXECUTED_NO_RETURN_STATEMENT,
+            format!("control reached end of {body} without RETURN"),
+        ),
+    }
+}

@@ -1,0 +1,279 @@
+//! What becomes of the rows of statements and the values of RETURN: variables, and answers of the declared type.
+
+use super::{Env, Machine, Typed, Value, shown_place};
+use crate::expr::CallContext;
+use crate::parse::plpgsql::program::{Gives, Into, Place, Sql, Target};
+use crate::types::{Datum, RowField, RowShape, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use smol_str::SmolStr;
+use std::sync::Arc;
+
+/// Rows of a statement.
+#[derive(Debug)]
+pub struct Rows {
+    pub shape: Arc<RowShape>,
+    pub rows: Vec<Vec<Datum>>,
+}
+
+/// The fields of rows with these names and types.
+pub fn shape_of<'c>(columns: impl Iterator<Item = (&'c str, TypeRef)>) -> Arc<RowShape> {
+    let (names, types): (Vec<SmolStr>, Vec<TypeRef>) =
+        columns.map(|(name, ty)| (SmolStr::from(name), ty)).unzip();
+    let fields = (1..).zip(types).map(|(number, ty)| RowField { number, ty, base: ty }).collect();
+    Arc::new(RowShape { fields, slots: names.len(), names: names.into() })
+}
+
+fn typed_values(shape: &RowShape, row: Vec<Datum>) -> impl ExactSizeIterator<Item = Value> {
+    row.into_iter().zip(shape.fields.iter().map(|field| field.base))
+}
+
+impl Machine {
+    /// The answer to `Stop::Value`: the first two rows of the expression's query.
+    pub fn take_value(&mut self, sql: &Sql, Rows { shape, mut rows }: Rows) -> Result<()> {
+        let (code, message) = match (&shape.fields[..], rows.len()) {
+            ([only], 0 | 1) => {
+                let value = rows.pop().and_then(|mut row| row.pop());
+                self.given = Some((value.unwrap_or(Datum::Null), only.base));
+                return Ok(());
+            }
+            ([_], _) => (SqlState::CARDINALITY_VIOLATION, "query returned more than one row".to_owned()),
+            (fields, _) => (SqlState::SYNTAX_ERROR, format!("query returned {} columns", fields.len())),
+        };
+        Err(SqlError::new(code, message).within(format!("query: {}", sql.text)))
+    }
+
+    /// INTO: the first of a statement's rows. `given`: its parameters by name, for the detail of errors.
+    pub fn take_into(
+        &mut self,
+        env: &Env<'_>,
+        into: &Into,
+        Rows { shape, rows }: Rows,
+        given: &dyn Fn(&Machine) -> Vec<(String, Value)>,
+    ) -> Result<()> {
+        let error = match rows.len() {
+            0 if into.strict => SqlError::new(SqlState::NO_DATA_FOUND, "query returned no rows"),
+            0 | 1 => return self.put_row(env, &into.targets, &shape, rows.into_iter().next()),
+            _ => SqlError::new(SqlState::TOO_MANY_ROWS, "query returned more than one row")
+                .with_hint("Make sure the query returns a single row, or use LIMIT 1."),
+        };
+        let error = env.with_parameters(error, || given(self));
+        if into.single {
+            return Err(error);
+        }
+        env.extra("too_many_rows", || error)?;
+        self.put_row(env, &into.targets, &shape, rows.into_iter().next())
+    }
+
+    /// The variables of a piece with their values.
+    pub fn variables_of(&self, env: &Env<'_>, sql: &Sql) -> Vec<(String, Value)> {
+        let scalars = sql.names.iter().filter(|(_, slot)| !self.frame.types[*slot].is_row());
+        let value = |slot: usize| (self.frame.values[slot].clone(), self.frame.types[slot].ty);
+        scalars.map(|(_, slot)| (env.name_of(*slot).to_owned(), value(*slot))).collect()
+    }
+
+    /// Puts a row into one variable that holds rows, or its values into several. Without a row they are null.
+    pub fn put_row(
+        &mut self,
+        env: &Env<'_>,
+        targets: &[Target],
+        shape: &Arc<RowShape>,
+        row: Option<Vec<Datum>>,
+    ) -> Result<()> {
+        let has_row = row.is_some();
+        let row = row.unwrap_or_else(|| vec![Datum::Null; shape.fields.len()]);
+        let whole = match targets {
+            [Target { slot, path }] if path.is_empty() && self.frame.types[*slot].is_row() => Some(*slot),
+            _ => None,
+        };
+        if let Some(slot) = whole.filter(|slot| self.frame.types[*slot].is_record) {
+            self.frame.types[slot] = Typed::record(Oid::RECORD, Some(shape.clone()));
+            self.frame.values[slot] = shape.row(row);
+            return Ok(());
+        }
+        let own = whole.and_then(|slot| self.frame.types[slot].row.clone());
+        if has_row && row.len() != own.as_ref().map_or(targets.len(), |own| own.fields.len()) {
+            env.extra("strict_multi_assignment", || {
+                let message = "number of source and target fields in assignment does not match";
+                SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                    .with_hint("Make sure the query returns the exact list of columns.")
+            })?;
+        }
+        match whole.zip(own) {
+            Some((slot, own)) => {
+                let value = (env.row(&own, typed_values(shape, row))?, self.frame.types[slot].ty);
+                self.frame.set(env, slot, value)
+            }
+            None => self.put_each(env, targets, typed_values(shape, row)),
+        }
+    }
+
+    /// Puts a value into one target, or the fields of a row into several.
+    pub fn put_value(&mut self, env: &Env<'_>, targets: &[Target], value: Value) -> Result<()> {
+        match (targets, &value.0) {
+            ([only], _) => self.frame.assign(env, only, &[], value),
+            (_, Datum::Record(row)) => {
+                self.put_each(env, targets, row.iter().map(|(ty, value)| (value.clone(), TypeRef::of(*ty))))
+            }
+            (_, Datum::Null) => self.put_each(env, targets, std::iter::empty()),
+            _ => {
+                let message = "cannot assign non-composite value to a row variable";
+                Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message))
+            }
+        }
+    }
+
+    fn put_each(
+        &mut self,
+        env: &Env<'_>,
+        targets: &[Target],
+        mut values: impl Iterator<Item = Value>,
+    ) -> Result<()> {
+        for (at, target) in targets.iter().enumerate() {
+            if target.path.is_empty() && self.frame.types[target.slot].is_row() {
+                let message = match at {
+                    0 => "record variable cannot be part of multiple-item INTO list".to_owned(),
+                    _ => format!("\"{}\" is not a scalar variable", env.name_of(target.slot)),
+                };
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+            }
+            let value = values.next().unwrap_or((Datum::Null, TypeRef::of(Oid::TEXT)));
+            self.frame.assign(env, target, &[], value)?;
+        }
+        Ok(())
+    }
+
+    /// Puts what a procedure has answered into the variables that were given for it.
+    pub fn put_answers(&mut self, env: &Env<'_>, targets: &[&Target], rows: Rows) -> Result<()> {
+        let values = typed_values(&rows.shape, rows.rows.into_iter().next().unwrap_or_default());
+        targets.iter().zip(values).try_for_each(|(target, value)| self.frame.assign(env, target, &[], value))
+    }
+
+    /// RETURN. No handler takes what is wrong with its value.
+    #[inline]
+    pub(super) fn give_back(&mut self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
+        let Some(value) = value else { return Ok(self.own_answer(env)) };
+        env.answer(value, "returned record type does not match expected record type").map_err(|error| {
+            self.regions.clear();
+            self.is_placed = true;
+            let function = shown_place(&env.call, env.routine.signature.function, Place::Function);
+            error.within(format!("{function} while casting return value to function's return type"))
+        })
+    }
+
+    /// RETURN NEXT.
+    pub(super) fn next_answer(&self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
+        match value {
+            Some(value) => env.answer(value, "wrong record type supplied in RETURN NEXT"),
+            None => Ok(self.own_answer(env)),
+        }
+    }
+
+    /// The answer that the variables make.
+    fn own_answer(&self, env: &Env<'_>) -> Datum {
+        let answer = &env.routine.signature.answer;
+        let value = |slot: &usize| self.frame.values[*slot].clone();
+        match (&answer.variables[..], &answer.typed.row) {
+            ([], _) if answer.gives == Gives::Void => Datum::text(""),
+            ([only], _) => value(only),
+            (several @ [_, ..], Some(shape)) => shape.row(several.iter().map(value)),
+            _ => Datum::Null,
+        }
+    }
+}
+
+impl Env<'_> {
+    /// How many rows of a statement INTO looks at.
+    pub fn rows_wanted(&self, into: &Into) -> usize {
+        1 + usize::from(into.single || super::extra_check(self.call.session, "too_many_rows").is_some())
+    }
+
+    /// The value of an expression as an answer. `mismatch`: the message for a row with other fields.
+    #[inline]
+    fn answer(&self, value: Value, mismatch: &str) -> Result<Datum> {
+        let answer = &self.routine.signature.answer;
+        match (&value.0, &answer.typed.row) {
+            _ if answer.gives == Gives::Trigger => return Ok(value.0),
+            (Datum::Record(row), Some(shape)) => {
+                check_fields(&self.call, row.iter().map(|(ty, _)| *ty), &types_of(shape), mismatch)?;
+            }
+            (Datum::Record(_), None) if answer.typed.is_record => return Ok(value.0),
+            (Datum::Null, _) => {}
+            _ if answer.typed.is_row() => {
+                let message = "cannot return non-composite value from function returning composite type";
+                return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+            }
+            _ => {}
+        }
+        self.converted(value, &answer.typed)
+    }
+
+    /// Refuses a query whose rows cannot be answers. In SQL the values are converted.
+    pub fn check_answers(&self, shape: &RowShape) -> Result<()> {
+        let typed = &self.routine.signature.answer.typed;
+        let wanted = match &typed.row {
+            _ if typed.is_record || self.is_whole_answer(shape) => return Ok(()),
+            Some(own) => types_of(own),
+            None => vec![typed.ty.oid],
+        };
+        if self.routine.program.is_sql && wanted.len() == shape.fields.len() {
+            return Ok(());
+        }
+        check_fields(
+            &self.call,
+            types_of(shape).into_iter(),
+            &wanted,
+            "structure of query does not match function result type",
+        )
+    }
+
+    /// Whether the only column of a body in SQL is the row that it answers.
+    fn is_whole_answer(&self, shape: &RowShape) -> bool {
+        let typed = &self.routine.signature.answer.typed;
+        let is_one = |ty: Oid| ty == typed.ty.oid || ty == Oid::RECORD && typed.is_row();
+        self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
+    }
+
+    /// A row of a query as an answer, after `check_answers`.
+    pub fn row_as_answer(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
+        let typed = &self.routine.signature.answer.typed;
+        match (&typed.row, self.is_whole_answer(shape)) {
+            (Some(own), false) => {
+                let row = self.row(own, typed_values(shape, row))?;
+                self.check_domain(typed.domain, &row).map(|()| row)
+            }
+            (None, false) if typed.is_record => Ok(shape.row(row)),
+            _ => typed_values(shape, row).next().map_or(Ok(Datum::Null), |only| self.converted(only, typed)),
+        }
+    }
+
+    /// The first row of the last statement of a body in SQL as its answer.
+    pub fn first_as_answer(&self, Rows { shape, rows }: Rows) -> Result<Datum> {
+        self.check_answers(&shape)?;
+        rows.into_iter().next().map_or(Ok(Datum::Null), |row| self.row_as_answer(&shape, row))
+    }
+}
+
+/// 42804 for rows whose fields are of other types than those wanted.
+pub(in crate::expr) fn check_fields(
+    cx: &CallContext<'_>,
+    given: impl ExactSizeIterator<Item = Oid>,
+    wanted: &[Oid],
+    message: &str,
+) -> Result<()> {
+    let refused =
+        |detail: String| Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail));
+    if given.len() != wanted.len() {
+        let (given, wanted) = (given.len(), wanted.len());
+        return refused(format!(
+            "Number of returned columns ({given}) does not match expected column count ({wanted})."
+        ));
+    }
+    let differs = given.zip(wanted).enumerate().find(|(_, (given, wanted))| given != *wanted);
+    let Some((at, (given, wanted))) = differs else { return Ok(()) };
+    let [given, wanted] = [given, *wanted].map(|ty| cx.names().format_type(ty, -1));
+    refused(format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1))
+}
+
+fn types_of(shape: &RowShape) -> Vec<Oid> {
+    shape.fields.iter().map(|field| field.base.oid).collect()
+}

@@ -1,0 +1,113 @@
+//! What a function takes and gives, as variables of its body.
+
+use super::Typed;
+use crate::bind::body::{gives, parameters};
+use crate::bind::{concrete_function, is_polymorphic};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::parse::parse_function;
+use crate::parse::plpgsql::program::{Declared, Gives, Header, Program, Reading, Slot};
+use crate::types::TypeRef;
+use crate::words::FunctionLanguage;
+use crate::{Oid, Result};
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub struct Signature {
+    /// `None`: a DO.
+    pub function: Option<Oid>,
+    pub(super) strict: bool,
+    /// Each of its statements has a snapshot of its own, and may change something.
+    pub is_volatile: bool,
+    /// It gives one value, and runs in its caller's picture of the session.
+    pub(super) may_run_in_place: bool,
+    /// The types that the variables begin with.
+    pub(super) variables: Vec<Typed>,
+    /// Those that a call gives.
+    pub(super) inputs: Vec<Slot>,
+    pub answer: Answer,
+    /// The linguistic collation of the call, which its collatable variables take.
+    pub(super) collation: Option<Oid>,
+}
+
+#[derive(Debug)]
+pub struct Answer {
+    pub(super) typed: Typed,
+    /// The variables that make it: OUT arguments and the columns of TABLE.
+    pub(super) variables: Vec<Slot>,
+    pub gives: Gives,
+}
+
+/// The variables of a program, as far as their declarations need no catalog.
+fn undeclared(program: &Program) -> Vec<Typed> {
+    let typed = |ty: &Declared| match ty {
+        Declared::Builtin(oid) => Typed::plain(TypeRef::of(*oid)),
+        _ => Typed::plain(TypeRef::of(Oid::TEXT)),
+    };
+    program.variables.iter().map(|variable| typed(&variable.ty)).collect()
+}
+
+impl Signature {
+    /// That of a function which is called with values of these types, as `bind::call_types` lists them.
+    pub(super) fn of(
+        function: &FunctionDescriptor,
+        types: &[Oid],
+        program: &Program,
+        catalog: &CatalogSnapshot,
+    ) -> Result<Signature> {
+        let concrete = concrete_function(catalog, function, types)?;
+        let has_zero = is_polymorphic(function.returns.oid);
+        let function = concrete.as_ref().unwrap_or(function);
+        let (mut variables, mut inputs, mut outputs) = (undeclared(program), vec![], vec![]);
+        for (slot, (mode, _, ty)) in parameters(function).into_iter().enumerate() {
+            variables[slot] = Typed::of(catalog, ty);
+            inputs.extend(matches!(mode, 'i' | 'b' | 'v').then_some(slot));
+            outputs.extend(matches!(mode, 'o' | 'b' | 't').then_some(slot));
+        }
+        let mut typed = match &function.columns[..] {
+            // It returns a row of one column, which is handed on as its value.
+            [only] if function.is_procedure => Typed::of(catalog, only.ty),
+            _ => Typed::of(catalog, function.returns),
+        };
+        if let Some(row) = function.row(|ty| catalog.base_type(ty)) {
+            (typed.row, typed.is_record) = (Some(Arc::new(row)), false);
+        }
+        if has_zero {
+            variables[program.numbered] = typed.clone();
+        }
+        Ok(Signature {
+            function: Some(function.oid),
+            strict: function.strict,
+            is_volatile: function.volatility == 'v',
+            may_run_in_place: !function.returns_set && !function.has_own_session(),
+            variables,
+            inputs,
+            collation: types.get(function.args.len()).copied(),
+            answer: Answer { typed, variables: outputs, gives: gives(function) },
+        })
+    }
+
+    /// The program of a DO, and its signature.
+    pub(super) fn of_block(body: &str) -> Result<(Program, Signature)> {
+        let header = Header {
+            name: "inline_code_block",
+            given: vec![],
+            numbered: 0,
+            gives: Gives::Void,
+            reading: Reading::ToCheck,
+        };
+        let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
+        let answer =
+            Answer { typed: Typed::plain(TypeRef::of(Oid::VOID)), variables: vec![], gives: Gives::Void };
+        let signature = Signature {
+            function: None,
+            strict: false,
+            is_volatile: true,
+            may_run_in_place: false,
+            variables: undeclared(&program),
+            inputs: vec![],
+            collation: None,
+            answer,
+        };
+        Ok((program, signature))
+    }
+}

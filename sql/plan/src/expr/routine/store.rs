@@ -1,0 +1,212 @@
+//! Routines: bodies with what has been bound of them. They are kept with the catalog snapshot, for each outlook on it.
+
+use super::signature::Signature;
+use super::{BoundSql, Typed};
+use crate::bind::body::program_of;
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::expr::{CallContext, Compiled};
+use crate::info::Outlook;
+use crate::parse::plpgsql::program::Program;
+use crate::parse::plpgsql::program::Reading;
+use crate::settings::SettingsSnapshot;
+use crate::words::FunctionLanguage;
+use crate::{Oid, Result};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::borrow::Cow;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+
+/// Outlooks on one snapshot whose routines are kept; a new one beyond them ends the oldest.
+const MOST_OUTLOOKS: usize = 64;
+
+/// Forms that are kept of one thing: of a function for the types of its arguments, of a piece for those of its variables.
+const MOST_FORMS: usize = 64;
+
+#[derive(Debug)]
+pub struct Routine {
+    pub program: Arc<Program>,
+    pub signature: Arc<Signature>,
+    /// The number of the `Shelf` whose outlook it is bound with.
+    pub(super) shelf: u64,
+    pub(super) pieces: Box<[Forms<BoundSql>]>,
+    /// The types that declarations name.
+    pub(super) declared: Box<[OnceLock<Typed>]>,
+    /// From a type to a type.
+    pub(super) casts: Forms<(Oid, Oid, Compiled)>,
+}
+
+/// A list that only grows, and is read without a lock.
+#[derive(Debug)]
+pub(super) struct Forms<T>(OnceLock<Box<(Arc<T>, Forms<T>)>>);
+
+/// The routines of one outlook.
+struct Shelf {
+    number: u64,
+    outlook: Outlook,
+    routines: Mutex<FxHashMap<Oid, Vec<(Vec<Oid>, Arc<Routine>)>>>,
+}
+
+#[derive(Default)]
+struct Shelves(Mutex<Vec<Arc<Shelf>>>);
+
+/// What a call in an expression has found.
+#[derive(Clone, Debug, Default)]
+pub(in crate::expr) struct Site {
+    /// For its first caller, when that is a statement.
+    outer: OnceLock<(Caller, Arc<Routine>)>,
+    /// When it stands in a routine, which may be the one that it calls.
+    inner: OnceLock<Weak<Routine>>,
+}
+
+/// What an outlook is made from: quick to compare.
+#[derive(Clone, Debug)]
+struct Caller {
+    numbers: (i32, Oid, u32),
+    catalog: Weak<crate::memo::Memo<Oid>>,
+    search_path: Arc<[Oid]>,
+    settings: Arc<SettingsSnapshot>,
+}
+
+impl<T> Forms<T> {
+    fn new() -> Forms<T> {
+        Forms(OnceLock::new())
+    }
+
+    /// The first one that fits, or a new one.
+    #[inline]
+    pub(super) fn get(
+        &self,
+        fits: impl Fn(&T) -> bool,
+        make: impl FnOnce() -> Result<T>,
+    ) -> Result<Cow<'_, Arc<T>>> {
+        let (mut last, mut count) = (self, 0);
+        while let Some(link) = last.0.get() {
+            if fits(&link.0) {
+                return Ok(Cow::Borrowed(&link.0));
+            }
+            (last, count) = (&link.1, count + 1);
+        }
+        let made = Arc::new(make()?);
+        if count < MOST_FORMS {
+            // Of two threads that come here at once, one keeps its own to itself.
+            let _ = last.0.set(Box::new((made.clone(), Forms::new())));
+        }
+        Ok(Cow::Owned(made))
+    }
+}
+
+fn shelf(cx: &CallContext<'_>) -> Result<Arc<Shelf>> {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    let shelves: Arc<Shelves> = cx.catalog.compiled.get_or_make(Oid::NONE, || Ok(Arc::default()))?;
+    let outlook = Outlook::of(cx.session, cx.catalog);
+    let mut shelves = shelves.0.lock();
+    if let Some(shelf) = shelves.iter().find(|shelf| shelf.outlook == outlook) {
+        return Ok(shelf.clone());
+    }
+    if shelves.len() >= MOST_OUTLOOKS {
+        shelves.remove(0);
+    }
+    let number = NEXT.fetch_add(1, Ordering::Relaxed);
+    let shelf = Arc::new(Shelf { number, outlook, routines: Mutex::default() });
+    shelves.push(shelf.clone());
+    Ok(shelf)
+}
+
+impl Routine {
+    fn new(program: Arc<Program>, signature: Arc<Signature>, shelf: u64) -> Arc<Routine> {
+        let pieces = program.pieces.iter().map(|_| Forms::new()).collect();
+        let declared = program.variables.iter().map(|_| OnceLock::new()).collect();
+        Arc::new(Routine { program, signature, shelf, pieces, declared, casts: Forms::new() })
+    }
+
+    /// That of a function which is called with values of these types.
+    pub fn of(function: &FunctionDescriptor, types: &[Oid], cx: &CallContext<'_>) -> Result<Arc<Routine>> {
+        let shelf = shelf(cx)?;
+        let kept = shelf.routines.lock().get(&function.oid).and_then(|forms| {
+            forms.iter().find(|(known, _)| known == types).map(|(_, routine)| routine.clone())
+        });
+        if let Some(routine) = kept {
+            return Ok(routine);
+        }
+        let program = program_of(function, Reading::ToRun)?;
+        let signature = Signature::of(function, types, &program, cx.catalog)?;
+        let routine = Routine::new(Arc::new(program), Arc::new(signature), shelf.number);
+        let mut routines = shelf.routines.lock();
+        let forms = routines.entry(function.oid).or_default();
+        if forms.len() < MOST_FORMS {
+            forms.push((types.to_vec(), routine.clone()));
+        }
+        Ok(routine)
+    }
+
+    /// That of a DO.
+    pub fn of_block(body: &str, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
+        let (program, signature) = Signature::of_block(body)?;
+        Ok(Routine::new(Arc::new(program), Arc::new(signature), shelf(cx)?.number))
+    }
+
+    /// The same program, to go on with after one of its statements has changed the catalog or the session.
+    pub fn anew(self: &Arc<Routine>, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
+        Ok(match shelf(cx)?.number {
+            number if number == self.shelf => self.clone(),
+            number => Routine::new(self.program.clone(), self.signature.clone(), number),
+        })
+    }
+}
+
+impl Caller {
+    fn numbers(cx: &CallContext<'_>) -> (i32, Oid, u32) {
+        (cx.session.pid, cx.session.role, cx.catalog.local_version)
+    }
+
+    fn of(cx: &CallContext<'_>) -> Caller {
+        Caller {
+            numbers: Caller::numbers(cx),
+            catalog: Arc::downgrade(&cx.catalog.compiled),
+            search_path: cx.session.search_path.clone(),
+            settings: cx.session.settings.clone(),
+        }
+    }
+
+    fn is(&self, cx: &CallContext<'_>) -> bool {
+        self.numbers == Caller::numbers(cx)
+            && std::ptr::eq(self.catalog.as_ptr(), Arc::as_ptr(&cx.catalog.compiled))
+            && Arc::ptr_eq(&self.settings, &cx.session.settings)
+            && self.search_path == cx.session.search_path
+    }
+}
+
+/// A function that has a body.
+fn with_body(catalog: &CatalogSnapshot, function: Oid) -> Option<&FunctionDescriptor> {
+    catalog.function(function).filter(|function| function.language != FunctionLanguage::Internal)
+}
+
+impl Site {
+    /// The routine that is called; `None`: the server does the function's work.
+    pub(super) fn routine(
+        &self,
+        function: Oid,
+        types: &[Oid],
+        cx: &CallContext<'_>,
+    ) -> Result<Option<Cow<'_, Arc<Routine>>>> {
+        let known = match cx.around {
+            Some(calls) => {
+                let routine = self.inner.get().and_then(Weak::upgrade);
+                routine.filter(|routine| routine.shelf == calls.shelf).map(Cow::Owned)
+            }
+            None => self.outer.get().filter(|(caller, _)| caller.is(cx)).map(|(_, it)| Cow::Borrowed(it)),
+        };
+        if known.is_some() {
+            return Ok(known);
+        }
+        let Some(function) = with_body(cx.catalog, function) else { return Ok(None) };
+        let routine = Routine::of(function, types, cx)?;
+        if cx.around.is_some() {
+            self.inner.get_or_init(|| Arc::downgrade(&routine));
+        } else {
+            self.outer.get_or_init(|| (Caller::of(cx), routine.clone()));
+        }
+        Ok(Some(Cow::Owned(routine)))
+    }
+}

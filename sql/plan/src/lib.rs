@@ -1,0 +1,17 @@
+//! The planner, which turns the typed tree into a plan for the row executor or the batch executor.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `plan` | rewrites, access paths, partition pruning and the choice of the executor |
+//! | `table` | rows and index entries as keys and values |
+//! | `expr` | compiled expressions and function bodies |
+
+pub mod expr;
+pub mod plan;
+pub mod table;
+
+use sql_bind::{bind, info, pgcatalog, shared, system};
+use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics};
+use sql_functions as kernels;
+use sql_syntax::{self as parse, words};
+use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};

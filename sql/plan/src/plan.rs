@@ -1,0 +1,262 @@
+//! A bound statement becomes a plan: what clients may ask of it before it runs, and the way to run it.
+//!
+//! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
+//!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
+//! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
+//!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
+//! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
+//!   `partitionwise`: joins and groups that stay within partitions.
+//! - `size`: how many rows a table gives; `cost`: which way to them an execution takes.
+//! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
+//! - `inner`, `body`: plans of the statements in functions.
+//! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
+//! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
+//! - `call`: a function of the user, called by a statement of its own. `cursor`: queries whose rows know their places.
+//! - `effort`: what takes long though it touches few rows. `portable`: what another node can run. `outline`: a plan in one line.
+//! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
+
+mod access;
+mod body;
+mod call;
+mod catalog_read;
+pub mod choose;
+mod constant;
+mod cost;
+mod cursor;
+mod effort;
+pub mod explain;
+mod family_read;
+mod family_select;
+mod inner;
+pub mod key_subquery;
+mod modify;
+mod modifying_cte;
+mod nested;
+pub mod order;
+mod outline;
+mod partitionwise;
+mod portable;
+mod predicate;
+pub mod prepare;
+mod prune;
+mod pull_up;
+mod select;
+mod size;
+mod table_read;
+mod tables;
+mod terms;
+
+pub use crate::bind::conjuncts_of;
+pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
+pub use body::Bodies;
+pub use call::{CallPlan, ProcedurePlan};
+pub use catalog_read::{CatalogKey, CatalogRead};
+pub use choose::{begins_in_batch, may_be_short};
+pub use constant::has_failing_constant;
+pub use cost::{Reader, Way};
+pub use cursor::prepare_cursor;
+pub use effort::Effort;
+pub use explain::scan::{Shown, scan};
+pub use family_read::{FamilyRead, MemberRead, in_member};
+pub use family_select::FamilySelect;
+pub use inner::{Planned, Plans, plan_inner};
+pub use key_subquery::in_list;
+pub use modify::{
+    Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
+};
+pub use modify::{
+    ColumnSource, ConflictPlan, ConflictUpdate, FamilyPlan, First, ForeignKeyPlan, InsertRows, Member,
+    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, RowStage, RowSteps,
+    StepWork, TargetQuery, TargetRows, TriggerPlan,
+};
+pub use modifying_cte::{Part, PartsPlan};
+pub use nested::NestedSource;
+pub use nested::{
+    AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
+};
+pub use order::{CallOrder, compare_keys, row_key};
+pub use partitionwise::{FirstRows, Partitionwise};
+pub use portable::Portable;
+pub use predicate::{conjunction, predicate_cost};
+pub(crate) use prepare::prepare_with;
+pub use prepare::{PlanContext, prepare};
+pub use prune::Pruning;
+pub use prune::carried_to;
+pub use pull_up::pull_up;
+pub use select::SelectPlan;
+pub use select::plan_select;
+pub(crate) use select::sequence_calls;
+pub use size::{Contents, TableSize, rows_of, table_size};
+pub use table_read::{Indexes, Reached, choose, reach, reach_as, reach_cheapest};
+pub use tables::locks_of;
+pub use tables::{Locks, TableUse};
+pub use terms::TermSearch;
+
+use crate::catalog::CatalogSnapshot;
+use crate::ir::{OutputColumn, Query};
+use crate::parse::Statement;
+use crate::{Oid, SqlError};
+use explain::ExplainPlan;
+use std::sync::Arc;
+
+/// Rows of an INSERT that still counts as short.
+const SHORT_INSERT: usize = 100;
+
+/// A statement ready to run, for any values of its parameters. Immutable; shared by executions,
+/// portals and sessions.
+#[derive(Debug)]
+pub struct Plan {
+    pub params: Vec<Oid>,
+    /// `None`: the statement returns no rows.
+    pub columns: Option<Vec<OutputColumn>>,
+    pub kind: PlanKind,
+    /// The catalog it was bound against. A newer one makes the plan stale.
+    pub catalog: Arc<CatalogSnapshot>,
+    /// The role that may run it: privileges were asked when it was made.
+    pub role: Oid,
+    /// What is locked before it runs.
+    pub locks: Locks,
+    pub effort: Effort,
+    /// `None`: only this node can run it, or the session has not asked for another.
+    pub portable: Option<Portable>,
+}
+
+#[derive(Debug)]
+pub enum PlanKind {
+    Select(SelectPlan),
+    /// The same over a table with those below it.
+    Family(Box<FamilySelect>),
+    /// A few rows, of several tables or grouped or sorted.
+    Nested(Box<NestedPlan>),
+    /// What the row executor does not take.
+    Batch(Box<BatchPlan>),
+    Modify(Box<ModifyPlan>),
+    /// Data-modifying CTEs, with the statement around them.
+    Parts(Box<PartsPlan>),
+    Ddl(Box<Statement>),
+    Explain(Box<ExplainPlan>),
+    /// The role may not run it. PostgreSQL says so when the statement starts, not when it is prepared.
+    Denied(SqlError),
+    /// `SELECT f(…)` of a function of the user, alone.
+    Call(Box<CallPlan>),
+    /// CALL.
+    Procedure(Box<ProcedurePlan>),
+}
+
+impl Plan {
+    /// Whether memory alone can answer it.
+    pub fn is_immediate(&self) -> bool {
+        self.select().is_some_and(|select| select.immediate) && self.effort == Effort::Little
+    }
+
+    /// A SELECT over one table at most, or the one that those of all partitions are like.
+    fn select(&self) -> Option<&SelectPlan> {
+        match &self.kind {
+            PlanKind::Select(select) => Some(select),
+            PlanKind::Family(family) => Some(&family.model)
+                .filter(|model| model.read.as_ref().is_some_and(TableRead::is_of_partitions)),
+            _ => None,
+        }
+    }
+
+    /// Whether it finds every row that it reads by values of a key or an index, whatever these are.
+    pub fn finds_its_rows(&self) -> bool {
+        let found = |read: &TableRead| match &read.access {
+            Access::Key(_) | Access::List(_) | Access::Current(_) => true,
+            Access::Rows(range) | Access::Index { range, .. } => !range.equal.is_empty(),
+            // Some values have no terms.
+            Access::Terms(_) => false,
+        };
+        match &self.kind {
+            PlanKind::Select(_) | PlanKind::Family(_) => {
+                self.select().is_some_and(|select| select.read.as_ref().is_none_or(found))
+            }
+            PlanKind::Nested(nested) => nested.query.finds_its_rows(&found),
+            PlanKind::Modify(modify) => match &modify.action {
+                ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => true,
+                ModifyAction::Update { rows: TargetRows::Table(read), .. }
+                | ModifyAction::Delete { rows: TargetRows::Table(read) } => found(read),
+                // The primary key of a partitioned table tells the partition.
+                ModifyAction::Update { rows: TargetRows::Members(read), .. }
+                | ModifyAction::Delete { rows: TargetRows::Members(read) } => {
+                    read.is_of_partitions() && matches!(read.access, Access::Key(_))
+                }
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    /// Whether it reads one table by a range of a key or an index, and would whatever the values are: no partial index
+    /// waits for one of them.
+    pub fn reads_a_range(&self) -> bool {
+        let read = match &self.kind {
+            PlanKind::Select(_) | PlanKind::Family(_) => match self.select() {
+                Some(SelectPlan { read: Some(read), .. }) => read,
+                _ => return false,
+            },
+            PlanKind::Modify(modify) => match &modify.action {
+                ModifyAction::Update { rows: TargetRows::Table(read), .. }
+                | ModifyAction::Delete { rows: TargetRows::Table(read) } => read,
+                _ => return false,
+            },
+            _ => return false,
+        };
+        let is_range = match &read.access {
+            Access::Rows(range) | Access::Index { range, .. } => {
+                range.lower.is_some() || range.upper.is_some()
+            }
+            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
+        };
+        is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
+    }
+
+    /// Whether it touches a few rows only and computes little, as far as its shape tells.
+    pub fn is_short(&self) -> bool {
+        let has_few_effects = |modify: &ModifyPlan| {
+            let inserts_few = match &modify.action {
+                ModifyAction::Insert { rows: InsertRows::Values { rows, computed }, .. } => {
+                    computed.is_none() && rows.len() <= SHORT_INSERT
+                }
+                _ => true,
+            };
+            let roster = modify.family.as_ref().map(|family| &family.roster);
+            let spreads = roster.is_some_and(|roster| roster.takes_rows_singly || roster.is_referenced);
+            modify.referenced_by.is_empty() && modify.triggers.is_empty() && inserts_few && !spreads
+        };
+        self.effort == Effort::Little
+            && self.finds_its_rows()
+            && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
+    }
+
+    /// What the plan asks of the batch executor, or would for many rows.
+    pub fn batch(&self) -> Option<&BatchPlan> {
+        match &self.kind {
+            PlanKind::Batch(plan) => Some(plan),
+            PlanKind::Nested(nested) => Some(&nested.otherwise),
+            PlanKind::Select(select) => select.otherwise.as_deref(),
+            PlanKind::Family(family) => family.model.otherwise.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Whether the plan still fits the catalog that a statement sees now, and who runs it.
+    pub fn fits(&self, catalog: &CatalogSnapshot, role: Oid) -> bool {
+        self.role == role
+            && self.catalog.database == catalog.database
+            && self.catalog.version == catalog.version
+            && self.catalog.local_version == catalog.local_version
+    }
+}
+
+/// A query for the batch executor.
+#[derive(Debug)]
+pub struct BatchPlan {
+    pub query: Query,
+}
+
+impl BatchPlan {
+    pub fn new(query: Query) -> BatchPlan {
+        BatchPlan { query }
+    }
+}

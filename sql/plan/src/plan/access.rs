@@ -1,0 +1,154 @@
+//! Ways to the rows of one table, with the values that name them.
+
+use super::TermSearch;
+use crate::expr::{Compiled, EvalContext};
+use crate::table::{TableCodec, Through};
+use crate::types::Datum;
+use crate::{Oid, Result};
+use std::sync::Arc;
+use storage::engine::Direction;
+use storage::key::ColumnOrder;
+
+/// The rows that a statement reads of one table.
+#[derive(Debug)]
+pub struct TableRead {
+    pub codec: Arc<TableCodec>,
+    pub access: Access,
+    pub direction: Direction,
+    /// Conjuncts that the access does not already guarantee, over the table's row.
+    pub filter: Option<Compiled>,
+    /// The whole filter, when `filter` is only a part of it: for rows that changed since they were found.
+    pub recheck: Option<Compiled>,
+    /// Positions of the columns to decode.
+    pub wanted: Vec<usize>,
+    /// Whether rows come in the order asked for.
+    pub ordered: bool,
+    /// A LIMIT may end it.
+    pub(super) limited: bool,
+    /// Other ways to the same rows: see `cost`.
+    pub(super) rivals: Vec<TableRead>,
+}
+
+/// Expressions see no row: constants, parameters, functions of them.
+#[derive(Debug)]
+pub enum Access {
+    /// One row by its whole key.
+    Key(Vec<Bound>),
+    /// Rows whose key, or the beginning of it or of an index, stands in a list.
+    List(KeyList),
+    /// The row where the cursor of that name stands.
+    Current(String),
+    /// A span of the primary index.
+    Rows(RangeBound),
+    /// A span of a secondary index, by position among the table's indexes.
+    Index { index: usize, range: RangeBound },
+    /// The candidates of an inverted index: the filter is asked of each.
+    Terms(TermSearch),
+}
+
+/// A list of values for the first columns of a key.
+#[derive(Debug)]
+pub struct KeyList {
+    /// Position among the table's indexes; `None`: the primary key.
+    pub index: Option<usize>,
+    /// How many columns each item has values for.
+    pub columns: usize,
+    /// These are all columns of the primary key: an item names one row.
+    pub whole: bool,
+    pub items: KeyItems,
+}
+
+#[derive(Debug)]
+pub enum KeyItems {
+    /// `column = ANY (array)`, the columns before it equal to one value each.
+    Array { before: Vec<Bound>, array: Bound },
+    /// `a = 1 AND b = 2 OR a = 3 AND b = 4`.
+    Each(Vec<Vec<Bound>>),
+}
+
+/// Equality on a prefix of the columns, then at most one range on the columns behind it.
+#[derive(Debug, Default)]
+pub struct RangeBound {
+    pub equal: Vec<Bound>,
+    pub lower: Option<Edge>,
+    pub upper: Option<Edge>,
+    /// The column behind `equal` has a value: how its key column is sorted.
+    pub present: Option<ColumnOrder>,
+}
+
+/// An end of a range: one value, or those of several columns, compared one after the other.
+#[derive(Debug)]
+pub struct Edge {
+    pub values: Vec<Bound>,
+    pub inclusive: Inclusive,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inclusive {
+    Yes,
+    No,
+}
+
+/// A value to compare a key column with, of a type that the key column's can stand for.
+#[derive(Debug)]
+pub struct Bound {
+    pub value: Compiled,
+    /// Type of the key column.
+    pub ty: Oid,
+    pub order: ColumnOrder,
+}
+
+impl Access {
+    /// Whether every row of the table is read.
+    pub fn is_whole(&self) -> bool {
+        match self {
+            Access::Rows(range) | Access::Index { range, .. } => {
+                range.equal.is_empty()
+                    && range.lower.is_none()
+                    && range.upper.is_none()
+                    && range.present.is_none()
+            }
+            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
+        }
+    }
+
+    /// As EXPLAIN tells it: a table lies in the order of its primary key, and only a read of all of it is sequential.
+    pub fn through(&self) -> Through {
+        match self.index() {
+            Some(index) => Through::Index(index),
+            None if self.is_whole() => Through::Table,
+            None => Through::PrimaryKey,
+        }
+    }
+
+    /// The secondary index that the rows are found by.
+    pub fn index(&self) -> Option<usize> {
+        match self {
+            Access::Index { index, .. } => Some(*index),
+            Access::List(list) => list.index,
+            Access::Terms(search) => Some(search.index),
+            Access::Key(_) | Access::Current(_) | Access::Rows(_) => None,
+        }
+    }
+}
+
+impl TableRead {
+    /// Whether it is the model for a table's partitions, which have its keys and indexes. Tables that inherit need not.
+    pub(crate) fn is_of_partitions(&self) -> bool {
+        self.codec.table.partitioned.is_some()
+    }
+
+    /// Makes it the read of the row where a cursor stands.
+    pub(crate) fn stand_at(&mut self, cursor: &str) {
+        self.filter = self.recheck.take().or(self.filter.take());
+        self.access = Access::Current(cursor.to_owned());
+        self.rivals.clear();
+    }
+
+    /// The whole condition on a row that changed since it was found: an index access guaranteed some
+    /// conjuncts of the old row only.
+    pub fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {
+        let condition = self.recheck.as_ref().or(self.filter.as_ref());
+        condition.map_or(Ok(true), |condition| condition.passes(eval, values))
+    }
+}

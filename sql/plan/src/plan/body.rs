@@ -1,0 +1,60 @@
+//! Plans of the statements in the bodies of functions.
+
+use super::Plans;
+use super::inner::{Planned, planned};
+use crate::bind::ParamTypes;
+use crate::catalog::CatalogSnapshot;
+use crate::expr::routine::BoundSql;
+use crate::info::SessionInfo;
+use crate::parse::Piece;
+use crate::{Oid, Result};
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use std::any::Any;
+use std::sync::{Arc, Weak};
+
+/// Bodies whose plans are kept; a new one beyond them empties the store.
+const MOST_BODIES: usize = 1000;
+
+/// By function; those of all DO blocks are together. They cannot stay with the catalog snapshot, which they hold.
+#[derive(Default)]
+pub struct Bodies(Mutex<FxHashMap<Option<Oid>, Arc<Plans>>>);
+
+impl Bodies {
+    /// The plan of a text that a body has put together.
+    pub fn of_text(
+        &self,
+        function: Option<Oid>,
+        (text, params): (&Piece, ParamTypes),
+        catalog: &Arc<CatalogSnapshot>,
+        info: &Arc<SessionInfo>,
+    ) -> Result<Arc<Planned>> {
+        let plans = {
+            let mut all = self.0.lock();
+            if all.len() >= MOST_BODIES && !all.contains_key(&function) {
+                all.clear();
+            }
+            all.entry(function).or_default().clone()
+        };
+        planned(&plans, text, params, catalog, info)
+    }
+
+    /// The plan of a piece that has been bound with this catalog and this session's outlook.
+    pub fn of_piece(
+        &self,
+        function: Option<Oid>,
+        (text, bound): (&Piece, &BoundSql),
+        catalog: &Arc<CatalogSnapshot>,
+        info: &Arc<SessionInfo>,
+    ) -> Result<Arc<Planned>> {
+        let kept = bound.plan.lock().as_ref().and_then(Weak::upgrade);
+        let kept = kept.and_then(|kept| kept.downcast::<Planned>().ok());
+        if let Some(planned) = kept.filter(|kept| kept.plan.fits(catalog, info.role)) {
+            return Ok(planned);
+        }
+        let planned = self.of_text(function, (text, bound.params.clone()), catalog, info)?;
+        let kept: Arc<dyn Any + Send + Sync> = planned.clone();
+        *bound.plan.lock() = Some(Arc::downgrade(&kept));
+        Ok(planned)
+    }
+}

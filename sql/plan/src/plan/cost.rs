@@ -1,0 +1,107 @@
+//! What a way to a table's rows costs, and the cheapest of several.
+//!
+//! A plan holds for all values of its parameters and outlives statistics. So it has the access that its conditions suggest and
+//! the others as its rivals, and each execution chooses among them. The unit is a stored row that a scan reads and decodes.
+
+use super::access::{Access, TableRead};
+use super::size::{Contents, Named};
+use crate::Result;
+use crate::expr::EvalContext;
+use crate::statistics::StatisticsStore;
+use txn::ReadView;
+
+/// A row that is looked up by its key, which a list or an index has named.
+const FETCH: f64 = 10.0;
+/// A row of a scan of columns, and what opening them costs.
+const IN_COLUMNS: f64 = 0.05;
+const OPEN_COLUMNS: f64 = 1000.0;
+/// Rows from which a table may be read by columns.
+pub(super) const LARGE_TABLE: f64 = 50_000.0;
+/// What a rival has to save: less is within the error of the estimates.
+const WORTH: f64 = 500.0;
+/// Added for a whole table, which may have grown since its statistics.
+const GROWN: f64 = 2000.0;
+/// Rows that an index is given in the batch executor while nothing is known of them.
+const MOST_ASSUMED: f64 = 10_000.0;
+
+/// Who reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reader {
+    Row,
+    /// The row executor under a LIMIT: nothing tells how soon a wider way finds the first rows.
+    FirstRows,
+    Batch,
+}
+
+impl Reader {
+    /// A SERIALIZABLE transaction conflicts with all that it reads: a wide scan is no bargain for it.
+    pub fn of_batches(view: &ReadView) -> Reader {
+        if view.remembers_reads() { Reader::Row } else { Reader::Batch }
+    }
+}
+
+/// The place of a rival; `None`: the planned access.
+pub type Way = Option<usize>;
+
+impl Contents<'_> {
+    /// Of reading so many rows in the order of their keys.
+    pub(super) fn cost_of_scan(&self, rows: f64, reader: Reader) -> f64 {
+        match reader == Reader::Batch && self.rows >= LARGE_TABLE {
+            true => rows.min(OPEN_COLUMNS + rows * IN_COLUMNS),
+            false => rows,
+        }
+    }
+
+    pub(super) fn cost(&self, access: &Access, reader: Reader) -> (f64, Named) {
+        let named = self.named(access);
+        let cost = match access {
+            _ if reader == Reader::FirstRows => named.rows * FETCH,
+            Access::Rows(_) => self.cost_of_scan(named.rows, reader),
+            Access::List(list) if list.index.is_none() && !list.whole => named.rows,
+            _ => named.rows * FETCH,
+        };
+        (cost, named)
+    }
+
+    pub(super) fn cheapest<'a>(
+        &self,
+        planned: &Access,
+        rivals: impl Iterator<Item = &'a Access>,
+        reader: Reader,
+    ) -> Way {
+        let (cost, named) = self.cost(planned, reader);
+        let (mut least, mut way) = (cost - WORTH, None);
+        if least <= 0.0 {
+            return None;
+        }
+        let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MOST_ASSUMED);
+        // An index is read by one thread, a scan of columns by all: the batch executor need not doubt a rival.
+        let doubt = if reader == Reader::Batch { 1.0 } else { 2.0 };
+        for (at, rival) in rivals.enumerate() {
+            let (cost, named) = self.cost(rival, reader);
+            let is_whole = rival.is_whole() && rival.index().is_none();
+            let cost = doubt * cost + if is_whole && reader != Reader::Batch { GROWN } else { 0.0 };
+            if cost < least && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
+                (least, way) = (cost, Some(at));
+            }
+        }
+        way
+    }
+}
+
+impl TableRead {
+    /// The way for one execution in the row executor. Without statistics it is the planned one.
+    pub fn cheapest(&self, store: &StatisticsStore, view: &ReadView, eval: &EvalContext<'_>) -> Result<Way> {
+        if self.rivals.is_empty() {
+            return Ok(None);
+        }
+        let Some(contents) = Contents::analyzed(store, view, &self.codec, eval)? else { return Ok(None) };
+        let reader = if self.limited { Reader::FirstRows } else { Reader::Row };
+        Ok(contents.cheapest(&self.access, self.rivals.iter().map(|rival| &rival.access), reader))
+    }
+
+    /// It gives the same rows, and in the order asked for if this one does.
+    pub fn by(&self, way: Way) -> &TableRead {
+        way.and_then(|at| self.rivals.get(at)).unwrap_or(self)
+    }
+}

@@ -1,0 +1,25 @@
+//! The reads of a family's members as one step.
+
+use super::{Detail, Estimate, Node};
+
+/// What PostgreSQL calls the member at a position, of `all` that it has planned.
+pub fn member_alias(alias: &str, at: usize, all: usize) -> String {
+    if all == 1 { alias.to_owned() } else { format!("{alias}_{}", at + 1) }
+}
+
+/// `removed`: members that only values of the run have ruled out.
+pub fn append(mut members: Vec<Node>, removed: usize) -> Node {
+    if removed == 0 && members.len() < 2 {
+        return members.pop().unwrap_or_else(|| Node::new("Result").detail("One-Time Filter", "false"));
+    }
+    let mut node = Node::new("Append");
+    if removed > 0 {
+        node.details.push(("Subplans Removed".into(), Detail::Count(removed as u64)));
+    }
+    for member in members {
+        let (all, Estimate { total, rows, width, .. }) = (node.estimate, member.estimate);
+        node.estimate = Estimate { startup: 0.0, total: all.total + total, rows: all.rows + rows, width };
+        node = node.over(Node { role: "Member", ..member });
+    }
+    node
+}

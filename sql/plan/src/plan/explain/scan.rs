@@ -1,0 +1,82 @@
+//! A read of one table as a step, the same for both paths.
+
+use super::{Detail, Estimate, Node, OPERATOR_COST, PAGE_COST, ROW_COST, Relation};
+use crate::Oid;
+use crate::catalog::{CatalogSnapshot, schema_name};
+use crate::info::SessionInfo;
+use crate::ir::{Expr, ExprKind};
+use crate::pgcatalog::condition;
+use crate::plan::TableRead;
+use crate::plan::size::TableSize;
+use crate::table::Through;
+use crate::types::TypeRef;
+use storage::engine::Direction;
+
+/// Bytes of a page in PostgreSQL's cost model.
+const PAGE: f64 = 8192.0;
+
+/// What a scan's step shows.
+pub struct Shown<'a> {
+    pub read: &'a TableRead,
+    pub alias: &'a str,
+    /// Conditions that the access guarantees, and those that are asked for each row.
+    pub bounds: &'a [Expr],
+    pub rest: &'a [Expr],
+    pub size: &'a TableSize,
+    /// Whether columns are written with the table's alias.
+    pub qualified: bool,
+}
+
+pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo) -> Node {
+    let table = &shown.read.codec.table;
+    let (kind, index) = match shown.read.access.through() {
+        Through::Index(index) => ("Index Scan", Some(shown.read.codec.indexes[index].name.clone())),
+        Through::Table => ("Seq Scan", None),
+        Through::PrimaryKey => {
+            ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone()))
+        }
+    };
+    let prefix = shown.qualified.then_some(shown.alias);
+    let mut node = Node::new(kind);
+    node.backward = index.is_some() && shown.read.direction == Direction::Reverse;
+    node.index = index;
+    node.relation = Some(Relation {
+        schema: schema_name(catalog, table.schema),
+        name: table.name.clone(),
+        alias: shown.alias.to_owned(),
+    });
+    for (name, conditions) in [("Index Cond", shown.bounds), ("Filter", shown.rest)] {
+        if let Some(all) = all_of(conditions) {
+            node.details
+                .push((name.to_owned(), Detail::Text(condition(catalog, session, table, &all, prefix))));
+        }
+    }
+    let width = shown.read.codec.table.live_columns().map(|c| width_of(c.ty)).sum::<usize>();
+    let read = if shown.bounds.is_empty() { shown.size.all } else { shown.size.passing };
+    let total = (read * width as f64 / PAGE).ceil().max(1.0) * PAGE_COST
+        + read * (ROW_COST + OPERATOR_COST * shown.rest.len() as f64);
+    node.estimate = Estimate { startup: 0.0, total, rows: shown.size.passing, width };
+    node
+}
+
+fn all_of(conditions: &[Expr]) -> Option<Expr> {
+    match conditions {
+        [] => None,
+        [only] => Some(only.clone()),
+        all => Some(Expr::new(ExprKind::And(all.to_vec()), TypeRef::of(Oid::BOOL))),
+    }
+}
+
+/// Bytes that a value of a type takes; PostgreSQL's guess for texts without statistics.
+pub fn width_of(ty: TypeRef) -> usize {
+    match ty.oid {
+        Oid::BOOL | Oid::CHAR => 1,
+        Oid::INT2 => 2,
+        Oid::INT4 | Oid::DATE | Oid::FLOAT4 | Oid::OID => 4,
+        Oid::INT8 | Oid::FLOAT8 | Oid::TIME | Oid::TIMESTAMP | Oid::TIMESTAMPTZ => 8,
+        Oid::UUID | Oid::INTERVAL => 16,
+        Oid::NAME => 64,
+        Oid::BPCHAR if ty.typmod > 4 => ty.typmod as usize - 3,
+        _ => 32,
+    }
+}

@@ -1,0 +1,105 @@
+//! How to reach the rows of a family: which members are read, and each of them in its own way.
+
+use super::Pruning;
+use super::access::TableRead;
+use super::table_read::choose;
+use crate::bind::conjuncts_of;
+use crate::catalog::{CatalogSnapshot, ColumnMap};
+use crate::ir::{Expr, ExprKind, FromIndex, SortKey, rewrite};
+use crate::table::TableCodec;
+use crate::{Oid, Result, SqlError};
+use parking_lot::RwLock;
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+/// What is planned for a member when it is first read: a plan costs nothing for those that never are.
+#[derive(Debug)]
+pub(super) struct ByMember<T>(RwLock<FxHashMap<Oid, Arc<T>>>);
+
+impl<T> ByMember<T> {
+    pub(super) fn new() -> ByMember<T> {
+        ByMember(RwLock::default())
+    }
+
+    pub(super) fn get(&self, member: Oid, plan: impl FnOnce() -> Result<T>) -> Result<Arc<T>> {
+        if let Some(known) = self.0.read().get(&member) {
+            return Ok(known.clone());
+        }
+        let planned = Arc::new(plan()?);
+        self.0.write().insert(member, planned.clone());
+        Ok(planned)
+    }
+}
+
+/// The rows that a nested loop reads of a family, which is range 0 of its conditions.
+#[derive(Debug)]
+pub struct FamilyRead {
+    /// How the named table itself would be read. Its partitions have its keys and indexes.
+    pub model: TableRead,
+    pub pruning: Pruning,
+    filter: Option<Expr>,
+    /// The order in which rows are wanted; members may have them so.
+    pub order_by: Vec<SortKey>,
+    limited: bool,
+    members: ByMember<MemberRead>,
+}
+
+#[derive(Debug)]
+pub struct MemberRead {
+    /// Its wanted columns are those of the model, in the same order.
+    pub read: TableRead,
+    /// The condition over the member's own columns.
+    pub filter: Option<Expr>,
+}
+
+impl FamilyRead {
+    /// `model` was chosen for the same filter and order.
+    pub(super) fn new(
+        model: TableRead,
+        filter: Option<&Expr>,
+        order_by: &[SortKey],
+        limited: bool,
+        catalog: &CatalogSnapshot,
+    ) -> Result<FamilyRead> {
+        let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
+        let pruning = Pruning::new(catalog, model.codec.table.oid, FromIndex(0), &conjuncts)?;
+        let (filter, order_by) = (filter.cloned(), order_by.to_vec());
+        Ok(FamilyRead { model, pruning, filter, order_by, limited, members: ByMember::new() })
+    }
+
+    pub fn member(&self, member: Oid, catalog: &CatalogSnapshot) -> Result<Arc<MemberRead>> {
+        self.members.get(member, || {
+            let codec = TableCodec::of(catalog, member)?;
+            let columns = ColumnMap::between(&self.model.codec.table, &codec.table)?;
+            let own = |e: &Expr| in_member(e, FromIndex(0), &columns);
+            let filter = self.filter.as_ref().map(own).transpose()?;
+            let key = |key: &SortKey| Ok(SortKey { expr: own(&key.expr)?, ..*key });
+            let order_by = self.order_by.iter().map(key).collect::<Result<Vec<_>>>()?;
+            let wanted = self.model.wanted.iter().map(|at| columns.position(*at).ok_or_else(no_column));
+            let wanted = wanted.collect::<Result<_>>()?;
+            let read = choose(&codec, FromIndex(0), filter.as_ref(), &order_by, self.limited, wanted)?;
+            Ok(MemberRead { read, filter })
+        })
+    }
+}
+
+/// An expression over a range as one over a member of its family.
+pub fn in_member(expr: &Expr, range: FromIndex, columns: &ColumnMap) -> Result<Expr> {
+    let mut own = expr.clone();
+    rewrite::expr(&mut own, 0, &mut |e, depth| renumber(e, depth, range, columns))?;
+    Ok(own)
+}
+
+/// Gives a column of a range the number that it has in a member.
+pub(super) fn renumber(e: &mut Expr, depth: u16, range: FromIndex, columns: &ColumnMap) -> Result<()> {
+    if let ExprKind::Column(c) = &mut e.kind
+        && (c.levels_up, c.range) == (depth, range)
+    {
+        c.column = columns.number(c.column).ok_or_else(no_column)?;
+    }
+    Ok(())
+}
+
+fn no_column() -> SqlError {
+    SqlError::internal("a dropped column is read of a member")
+}

@@ -1,0 +1,161 @@
+//! Plans of statements inside of a statement. Their texts stay the same, so whoever has them keeps their plans.
+
+use crate::bind::ParamTypes;
+use crate::catalog::CatalogSnapshot;
+use crate::expr::routine::shape_of;
+use crate::info::{Outlook, SessionInfo};
+use crate::parse::alone::{body_may_end, may_end, runs_alone};
+use crate::parse::{self, Body, Piece, SessionStatement, SetScope, Statement};
+use crate::plan::{self, Plan, PlanContext, PlanKind};
+use crate::quote::quote_literal;
+use crate::settings::joined;
+use crate::types::RowShape;
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+
+/// Texts whose plans are kept in one place: EXECUTE may bring any number of them.
+const MOST_PLANS: usize = 1000;
+
+/// Plans of one text: there are roles, search paths and types of parameters.
+const MOST_VIEWS: usize = 16;
+
+/// Plans of pieces by their text, each for the parameters that were in sight and the session that it was made for.
+pub type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
+
+#[derive(Debug)]
+pub struct Planned {
+    pub params: ParamTypes,
+    outlook: Outlook,
+    pub plan: Arc<Plan>,
+    /// The fields of its rows, if it gives any.
+    pub shape: Option<Arc<RowShape>>,
+    /// It reads no table.
+    pub only_computes: bool,
+    keyed: OnceLock<(Arc<Plan>, Vec<Oid>)>,
+}
+
+impl Planned {
+    /// Whether it is a CALL or a DO whose body may have a COMMIT or ROLLBACK.
+    pub fn may_end_transaction(&self, catalog: &CatalogSnapshot) -> bool {
+        match &self.plan.kind {
+            PlanKind::Procedure(call) => {
+                catalog.function(call.procedure).is_some_and(|it| body_may_end(&it.body))
+            }
+            PlanKind::Ddl(statement) => may_end(statement),
+            _ => false,
+        }
+    }
+
+    /// Its plan for a cursor, and the tables whose keys that adds to each row.
+    pub fn keyed(&self, text: &str, info: &Arc<SessionInfo>) -> Result<(Arc<Plan>, Vec<Oid>)> {
+        if let Some(keyed) = self.keyed.get() {
+            return Ok(keyed.clone());
+        }
+        let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
+        let keyed = match (&self.plan.kind, parse::parse(text)?.pop()) {
+            (
+                PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
+                Some(statement),
+            ) => plan::prepare_cursor(&cx, &statement, self.params.clone())?,
+            _ => None,
+        };
+        Ok(self.keyed.get_or_init(|| keyed.unwrap_or_else(|| (self.plan.clone(), vec![]))).clone())
+    }
+}
+
+/// SET and NOTIFY as the functions that do the same: only the session itself changes its settings, and tells others.
+fn as_call(statement: &Statement) -> Result<Option<Statement>> {
+    let Body::Session(session) = &statement.body else { return Ok(None) };
+    let call = match &**session {
+        SessionStatement::Set { scope, name, values: Some(values) } => {
+            let (value, local) = (quote_literal(&joined(name, values)?), *scope == SetScope::Local);
+            format!("set_config({}, {value}, {local})", quote_literal(name))
+        }
+        SessionStatement::Notify { channel, payload } => {
+            format!("pg_notify({}, {})", quote_literal(channel), quote_literal(payload))
+        }
+        _ => return Ok(None),
+    };
+    Ok(parse::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
+}
+
+/// Whether only the session itself can run a statement.
+fn needs_session(statement: &Statement) -> bool {
+    match &statement.body {
+        Body::Session(session) => !matches!(
+            **session,
+            SessionStatement::Vacuum { .. }
+                | SessionStatement::LockTable(_)
+                | SessionStatement::SetConstraints { .. }
+        ),
+        Body::Copy(_) => true,
+        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_) => false,
+    }
+}
+
+/// The plan of a statement, kept or new.
+pub fn plan_inner(
+    plans: &Plans,
+    text: &Piece,
+    params: ParamTypes,
+    catalog: &Arc<CatalogSnapshot>,
+    info: &Arc<SessionInfo>,
+) -> Result<Arc<Plan>> {
+    Ok(planned(plans, text, params, catalog, info)?.plan.clone())
+}
+
+pub(super) fn planned(
+    plans: &Plans,
+    text: &Piece,
+    params: ParamTypes,
+    catalog: &Arc<CatalogSnapshot>,
+    info: &Arc<SessionInfo>,
+) -> Result<Arc<Planned>> {
+    let outlook = Outlook::of(info, catalog);
+    let known = plans.lock().get(text).and_then(|plans| {
+        let fits = |known: &&Arc<Planned>| {
+            known.params == params && known.plan.fits(catalog, info.role) && known.outlook == outlook
+        };
+        plans.iter().find(fits).cloned()
+    });
+    if let Some(planned) = known {
+        return Ok(planned);
+    }
+    let mut statements = parse::parse(text)?;
+    let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
+        return Err(SqlError::not_built("several statements in one of PL/pgSQL"));
+    };
+    let setting = as_call(&given)?;
+    let is_set = setting.is_some();
+    let statement = setting.unwrap_or(given);
+    if let Some(what) = runs_alone(&statement) {
+        let message = format!("{what} cannot be executed from a function");
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
+    if needs_session(&statement) {
+        return Err(SqlError::not_built("this statement in PL/pgSQL"));
+    }
+    let cx = PlanContext { catalog: catalog.clone(), info: info.clone() };
+    let mut plan = plan::prepare_with(&cx, &statement, params.clone())?;
+    if let (true, Some(plan)) = (is_set, Arc::get_mut(&mut plan)) {
+        plan.columns = None;
+    }
+    let mut all = plans.lock();
+    if all.len() >= MOST_PLANS {
+        all.clear();
+    }
+    let plans = all.entry(text.clone()).or_default();
+    // What no statement can use any more goes, and so does the oldest of too many.
+    plans.retain(|known| known.plan.catalog.version >= plan.catalog.version);
+    if plans.len() >= MOST_VIEWS {
+        plans.remove(0);
+    }
+    let shape =
+        plan.columns.as_ref().map(|columns| shape_of(columns.iter().map(|c| (c.name.as_str(), c.ty))));
+    let only_computes = plan.locks.tables.is_empty();
+    let planned = Arc::new(Planned { params, outlook, plan, shape, only_computes, keyed: OnceLock::new() });
+    plans.push(planned.clone());
+    Ok(planned)
+}

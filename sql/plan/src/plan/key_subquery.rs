@@ -1,0 +1,130 @@
+//! Uncorrelated subqueries whose answers can choose the keys that a table is read by.
+
+use crate::catalog::Descriptor;
+use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
+use crate::registry::Registry;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+
+/// The column, the subquery and whether it is a list, if a conjunct of the query's filter compares a key with a
+/// subquery that can run first.
+pub fn key_subquery<'e>(query: &Query, conjunct: &'e Expr) -> Option<(&'e Expr, &'e Subquery, bool)> {
+    fits(conjunct, query, &[])
+}
+
+pub fn fits<'e>(
+    conjunct: &'e Expr,
+    query: &Query,
+    around: &[Vec<Cte>],
+) -> Option<(&'e Expr, &'e Subquery, bool)> {
+    comparison(conjunct).filter(|(column, subquery, list)| {
+        is_key(query, column, *list) && stands_alone(subquery, query, around)
+    })
+}
+
+/// `column = (SELECT …)` and `column IN (SELECT …)`; the last is true for IN.
+pub fn comparison(conjunct: &Expr) -> Option<(&Expr, &Subquery, bool)> {
+    match &conjunct.kind {
+        ExprKind::Call { operator, args, .. } => {
+            let [column, value] = &args[..] else { return None };
+            let is_equality = Registry::get().operator(*operator).is_some_and(|o| o.name == "=");
+            match &value.kind {
+                ExprKind::Subquery(subquery) if is_equality => match subquery.kind {
+                    SubqueryKind::Scalar => Some((column, subquery, false)),
+                    _ => None,
+                },
+                _ => None,
+            }
+        }
+        ExprKind::Subquery(subquery) => match &subquery.kind {
+            SubqueryKind::Quantified { all: false, negated: false, left, op: RowCompareOp::Eq, .. } => {
+                let [column] = &left[..] else { return None };
+                Some((column, subquery, true))
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Whether rows of a table are found by this column: the whole key for a list of values, the beginning
+/// of the key or a part of the partition key for one.
+fn is_key(query: &Query, column: &Expr, list: bool) -> bool {
+    let ExprKind::Column(c) = &column.kind else { return false };
+    if c.levels_up != 0 {
+        return false;
+    }
+    let Some(table) = query.ranges.get(c.range.0 as usize).and_then(|r| r.kind.table()) else {
+        return false;
+    };
+    let Descriptor::Table(table) = &**table else { return false };
+    match list {
+        true => table.key_columns == [c.column],
+        false => {
+            let mut partition_key = table.partitioned.iter().flat_map(|key| &key.columns);
+            table.key_columns.first() == Some(&c.column) || partition_key.any(|part| part.column == c.column)
+        }
+    }
+}
+
+/// Whether a subquery reads nothing that changes from row to row, and no WITH query that others read.
+fn stands_alone(subquery: &Subquery, query: &Query, around: &[Vec<Cte>]) -> bool {
+    let mut alone = !subquery.query.is_correlated();
+    subquery.query.for_each_query(0, &mut |inner, depth| {
+        for entry in &inner.ranges {
+            if let FromKind::Cte { levels_up, index } = entry.kind
+                && levels_up > depth
+            {
+                // Seen from the query that has the filter: 0 is that query's own WITH.
+                let out = usize::from(levels_up - depth - 1);
+                alone &= if out == 0 { readers(query, index) == 1 } else { out <= around.len() };
+            }
+            alone &= !matches!(entry.kind, FromKind::WorkTable { .. });
+        }
+    });
+    alone && around.iter().flatten().all(|cte| is_given(&cte.body))
+}
+
+/// WITH queries of a statement with modifications: their rows are there already.
+fn is_given(body: &CteBody) -> bool {
+    match body {
+        CteBody::Query(query) => matches!(query.ranges.first().map(|r| &r.kind), Some(FromKind::Given(_))),
+        CteBody::Modify(_) => false,
+    }
+}
+
+/// How many items of FROM name a WITH query of `query`.
+pub fn readers(query: &Query, wanted: u32) -> usize {
+    let mut count = 0;
+    query.for_each_query(0, &mut |inner, depth| {
+        count += inner
+            .ranges
+            .iter()
+            .filter(|entry| {
+                matches!(entry.kind, FromKind::Cte { levels_up, index } if levels_up == depth && index == wanted)
+            })
+            .count();
+    });
+    count
+}
+
+/// `column = ANY (array)`, given values of type `ty`; `values` makes the array of the type that it is told.
+pub fn in_list(
+    column: &Expr,
+    ty: TypeRef,
+    functions: &[Oid],
+    values: impl FnOnce(Oid) -> Expr,
+) -> Result<Expr> {
+    let missing = || SqlError::internal("an IN without its operator or array type");
+    let [function] = functions else { return Err(missing()) };
+    let equals = Registry::get().equality(*function).ok_or_else(missing)?;
+    let array = Registry::get().array_of(ty.oid).ok_or_else(missing)?;
+    let kind = ExprKind::ArrayOp {
+        function: equals.function,
+        operator: equals.oid,
+        all: false,
+        left: Box::new(column.clone()),
+        array: Box::new(values(array)),
+    };
+    Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)))
+}

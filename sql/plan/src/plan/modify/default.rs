@@ -1,0 +1,127 @@
+//! The values of columns that no statement gives: defaults, the next values of sequences, generated columns.
+
+use super::{ColumnSource, RowCompiler, nothing};
+use crate::bind::{self, ParamTypes};
+use crate::catalog::{Column, NEXTVAL};
+use crate::expr::{Compiled, compile};
+use crate::ir::{CastKind, Expr, ExprKind};
+use crate::plan::{PlanContext, sequence_calls};
+use crate::privilege::need::require_sequence;
+use crate::table::TableCodec;
+use crate::types::{Datum, TypeRef};
+use crate::words::Privileges;
+use crate::{Oid, Result, SqlError};
+
+/// Where the value of a column comes from that no statement gives: its default, or its expression over
+/// the row. By position.
+pub fn source_of_column(cx: &PlanContext, table: Oid, column: usize) -> Result<ColumnSource> {
+    let codec = TableCodec::of(&cx.catalog, table)?;
+    let modify = nothing(cx, table)?;
+    let compiler = RowCompiler::without_statement(cx, &codec, &modify);
+    let column = &codec.table.columns[column];
+    match &column.generated {
+        Some(text) => compiler.stored_expr(text, column.ty).map(ColumnSource::Expr),
+        None => compiler.default_source(column),
+    }
+}
+
+/// The default of a column by its position.
+pub fn default_of(cx: &PlanContext, table: Oid, column: usize) -> Result<Compiled> {
+    let codec = TableCodec::of(&cx.catalog, table)?;
+    let modify = nothing(cx, table)?;
+    let compiler = RowCompiler::without_statement(cx, &codec, &modify);
+    compiler.default_expr(&codec.table.columns[column])
+}
+
+impl RowCompiler<'_> {
+    pub(super) fn default_source(&self, column: &Column) -> Result<ColumnSource> {
+        if column.identity.is_some() {
+            let sequence = self.owned_sequence(column)?;
+            return Ok(ColumnSource::Sequence { sequence, ty: column.ty });
+        }
+        let expr = self.bound_default(column)?;
+        if let Some(sequence) = nextval_of(&expr) {
+            if let Some(descriptor) = self.cx.catalog.sequence(sequence) {
+                let any = Privileges::USAGE.with(Privileges::UPDATE);
+                require_sequence(&self.cx.catalog, self.cx.info.role, descriptor, any)?;
+            }
+            return Ok(ColumnSource::Sequence { sequence, ty: column.ty });
+        }
+        source_of(&expr)
+    }
+
+    /// What a column's default says, else its domain's; null without one.
+    fn bound_default(&self, column: &Column) -> Result<Expr> {
+        let domain = self.cx.catalog.domain(column.ty.oid);
+        let text = match (&column.default, domain) {
+            (Some(text), _) => text,
+            (None, Some(domain)) => domain.default.as_deref().unwrap_or("NULL"),
+            (None, None) => return Ok(Expr::constant(Datum::Null, column.ty)),
+        };
+        let mut params = ParamTypes::declared(&[]);
+        let mut bind_cx = self.cx.bind_context(&mut params);
+        bind::bind_expr_text(&mut bind_cx, text, None, Some(column.ty))
+    }
+
+    /// The default of a column as an expression.
+    pub(super) fn default_tree(&self, column: &Column) -> Result<Expr> {
+        if column.identity.is_some() {
+            return Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence"));
+        }
+        self.bound_default(column)
+    }
+
+    fn default_expr(&self, column: &Column) -> Result<Compiled> {
+        match self.default_source(column)? {
+            ColumnSource::Expr(expr) => Ok(expr),
+            _ => Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence")),
+        }
+    }
+
+    fn owned_sequence(&self, column: &Column) -> Result<Oid> {
+        let found = self.cx.catalog.sequence_of_column(self.table.oid, column.number);
+        found
+            .map(|sequence| sequence.oid)
+            .ok_or_else(|| SqlError::internal("identity column without sequence"))
+    }
+}
+
+/// An expression without a row.
+pub(super) fn source_of(expr: &Expr) -> Result<ColumnSource> {
+    let (sequences, expr) = (sequence_calls(std::iter::once(expr))?, compile(expr, &|_| None)?);
+    Ok(if sequences.is_empty() {
+        ColumnSource::Expr(expr)
+    } else {
+        ColumnSource::WithSequences { expr, sequences }
+    })
+}
+
+pub(super) fn constant_null(ty: TypeRef) -> Result<Compiled> {
+    compile(&Expr::constant(Datum::Null, ty), &|_| None)
+}
+
+/// `nextval('sequence'::regclass)` with a known sequence, possibly cast to a smaller integer.
+fn nextval_of(expr: &Expr) -> Option<Oid> {
+    match &expr.kind {
+        ExprKind::Cast { kind: CastKind::Function(_), arg, .. }
+            if matches!(expr.ty.oid, Oid::INT2 | Oid::INT4) =>
+        {
+            nextval_of(arg)
+        }
+        ExprKind::Call { function, args, .. } if *function == NEXTVAL => match &args[..] {
+            [argument] => regclass_of(argument),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// A constant regclass, also one that is still the text of its OID.
+fn regclass_of(expr: &Expr) -> Option<Oid> {
+    match &expr.kind {
+        ExprKind::Const(Datum::Oid(oid)) => Some(*oid),
+        ExprKind::Const(Datum::Text(text)) => text.parse().ok().map(Oid),
+        ExprKind::Cast { arg, .. } => regclass_of(arg),
+        _ => None,
+    }
+}

@@ -1,0 +1,67 @@
+//! The triggers of a table, each with its WHEN: compiled over the row as it was, then the row as
+//! it is to be.
+
+use super::{ModifyPlan, TriggerPlan};
+use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
+use crate::expr::{Compiled, compile};
+use crate::ir::expand::expand_ranges;
+use crate::ir::{ExprKind, FromIndex, Query, TABLE_OID, rewrite};
+use crate::plan::table_read::slot_of;
+use crate::types::Datum;
+use crate::words::TriggerTiming;
+use crate::{Oid, Result, SqlError, bind, parse};
+use std::sync::Arc;
+
+impl ModifyPlan {
+    /// Whether the target is a view, whose triggers run in place of the changes.
+    pub fn is_instead(&self) -> bool {
+        self.triggers.iter().any(|plan| plan.trigger.timing == TriggerTiming::InsteadOf)
+    }
+}
+
+/// Those that run in the session, by name. Those INSTEAD OF a change keep it from happening even where they do not run.
+pub fn plans(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    is_replica: bool,
+) -> Result<Vec<Arc<TriggerPlan>>> {
+    let mut triggers: Vec<&Trigger> = table
+        .triggers
+        .iter()
+        .filter(|t| t.runs(is_replica) || t.timing == TriggerTiming::InsteadOf)
+        .collect();
+    triggers.sort_by(|a, b| a.name.cmp(&b.name));
+    let plan = |trigger: &Trigger| {
+        let condition = trigger.condition.as_ref();
+        let condition = condition.map(|text| stored_condition(catalog, table, text)).transpose()?;
+        Ok(Arc::new(TriggerPlan { trigger: trigger.clone(), condition }))
+    };
+    triggers.into_iter().map(plan).collect()
+}
+
+/// `query` comes from `bind::trigger_condition`.
+pub fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> {
+    expand_ranges(&mut query)?;
+    rewrite::query(&mut query, 0, &mut |e, _| {
+        match e.kind {
+            ExprKind::Column(c) if c.column == TABLE_OID => e.kind = ExprKind::Const(Datum::Oid(table.oid)),
+            ExprKind::Column(c) if c.column < 0 => {
+                return Err(SqlError::not_built("this system column in the condition of a trigger"));
+            }
+            _ => {}
+        }
+        Ok(())
+    })?;
+    let width = table.columns.len();
+    let only = query.targets.first().ok_or_else(|| SqlError::internal("a condition went away"))?;
+    let slot = |range, column| slot_of(column, FromIndex(range), width);
+    compile(&only.expr, &|column| slot(0, column).or_else(|| slot(1, column).map(|slot| slot + width)))
+}
+
+/// The condition whose text the catalog keeps.
+fn stored_condition(catalog: &CatalogSnapshot, table: &TableDescriptor, text: &str) -> Result<Compiled> {
+    condition(
+        table,
+        parse::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?,
+    )
+}

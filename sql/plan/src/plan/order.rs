@@ -1,0 +1,119 @@
+//! The order and the equality of rows, the same for both executors.
+
+use crate::catalog::keys::element_of;
+use crate::catalog::{CatalogSnapshot, key_kind};
+use crate::registry::Registry;
+use crate::table::push_item;
+use crate::types::scalar::is_oid_like;
+use crate::types::{Datum, TypeRef, format_type};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::cmp::Ordering;
+
+/// A sort key inside a call.
+#[derive(Clone, Copy, Debug)]
+pub struct CallOrder {
+    pub ty: Oid,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+/// The order of two rows by their sort keys.
+pub fn compare_keys(order: &[CallOrder], a: &[Datum], b: &[Datum]) -> Ordering {
+    order
+        .iter()
+        .zip(a.iter().zip(b))
+        .map(|(by, (a, b))| compare_key(*by, a, b))
+        .find(|o| o.is_ne())
+        .unwrap_or(Ordering::Equal)
+}
+
+fn compare_key(by: CallOrder, a: &Datum, b: &Datum) -> Ordering {
+    let nulls = |first: bool| if first { Ordering::Less } else { Ordering::Greater };
+    match (a.is_null(), b.is_null()) {
+        (true, true) => Ordering::Equal,
+        (true, false) => nulls(by.nulls_first),
+        (false, true) => nulls(!by.nulls_first),
+        (false, false) => {
+            let order = crate::types::compare(by.ty, a, b);
+            if by.descending { order.reverse() } else { order }
+        }
+    }
+}
+
+/// How values of a type are compared inside a running query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyClass {
+    /// Arrow's order of the column is PostgreSQL's.
+    Native,
+    /// Through `push_value`.
+    Encoded,
+}
+
+/// Whether values of a type have an order.
+pub(crate) fn is_sortable(ty: Oid, catalog: &CatalogSnapshot) -> bool {
+    key_class(ty, catalog).is_ok()
+}
+
+/// Fails for a type that has no order, or none yet.
+pub fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> {
+    match ty {
+        Oid::BOOL
+        | Oid::INT2
+        | Oid::INT4
+        | Oid::INT8
+        | Oid::DATE
+        | Oid::TIME
+        | Oid::TIMESTAMP
+        | Oid::TIMESTAMPTZ
+        | Oid::TEXT
+        | Oid::VARCHAR
+        | Oid::NAME
+        | Oid::UNKNOWN
+        | Oid::BYTEA
+        | Oid::UUID => return Ok(KeyClass::Native),
+        Oid::RECORD | Oid::RECORD_ARRAY | Oid::ACLITEM | Oid::PG_NODE_TREE => return Ok(KeyClass::Encoded),
+        Oid::JSON | Oid::XML => {
+            return Err(SqlError::new(
+                SqlState::UNDEFINED_FUNCTION,
+                format!("could not identify an ordering operator for type {}", format_type(ty, -1)),
+            ));
+        }
+        _ => {}
+    }
+    if is_oid_like(ty) {
+        return Ok(KeyClass::Native);
+    }
+    let encoded = match element_of(ty, catalog) {
+        Some(element) => key_class(element, catalog).is_ok(),
+        None => {
+            let nested = ty == Oid::JSONB || Registry::get().range(ty).is_some();
+            nested || key_kind(ty).is_some() || is_enum(ty, catalog) || catalog.is_row_type(ty)
+        }
+    };
+    if !encoded {
+        return Err(SqlError::not_built(format!(
+            "grouping or sorting values of type {}",
+            format_type(ty, -1)
+        )));
+    }
+    Ok(KeyClass::Encoded)
+}
+
+/// As `key_class`, for equality alone: values of one `char(n)` are padded alike, so equal ones have equal
+/// bytes, though their order is not that of the bytes. A `"char"` above 127 is held as its escape, `\200`.
+pub fn group_class(ty: TypeRef, catalog: &CatalogSnapshot) -> Result<KeyClass> {
+    match ty.oid {
+        Oid::BPCHAR if ty.typmod > 0 => Ok(KeyClass::Native),
+        Oid::CHAR => Ok(KeyClass::Native),
+        oid => key_class(oid, catalog),
+    }
+}
+
+fn is_enum(ty: Oid, catalog: &CatalogSnapshot) -> bool {
+    catalog.type_by_oid(ty).is_some_and(|ty| ty.enum_labels().is_some())
+}
+
+/// A key over several values, nulls equal: for DISTINCT, hash tables and set operations.
+pub fn row_key(values: &[(Oid, &Datum)], out: &mut Vec<u8>) -> Result<()> {
+    values.iter().try_for_each(|(ty, value)| push_item(value, *ty, out))
+}

@@ -1,0 +1,203 @@
+//! From a parsed statement to a plan.
+
+use super::call::{lone_call, plan_procedure};
+use super::choose::{executor, plan_query};
+use super::explain::{ExplainPlan, Options};
+use super::modify::{Around, plan_modify};
+use super::modifying_cte::plan_parts;
+use super::pull_up::pull_up;
+use super::{Effort, Locks, Plan, PlanKind, Portable, locks_of};
+use crate::bind::{self, BindContext, ParamTypes};
+use crate::catalog::CatalogSnapshot;
+use crate::info::SessionInfo;
+use crate::ir::{Bound, OutputColumn, Target};
+use crate::parse::{Body, Definition, Explain, ExplainFormat, Statement};
+use crate::privilege::need;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+use sqlparser::ast::Statement as Tree;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// What planning depends on besides the statement.
+#[derive(Clone)]
+pub struct PlanContext {
+    pub catalog: Arc<CatalogSnapshot>,
+    pub info: Arc<SessionInfo>,
+}
+
+impl PlanContext {
+    /// What binding sees, with the parameter types that it fills in.
+    pub fn bind_context<'a>(&'a self, params: &'a mut ParamTypes) -> BindContext<'a> {
+        BindContext {
+            catalog: &self.catalog,
+            search_path: &self.info.search_path,
+            session: &self.info,
+            params,
+        }
+    }
+}
+
+/// Binds and plans one statement. `params` are the types that the client declared; the plan tells
+/// all of them, inferred ones included.
+pub fn prepare(cx: &PlanContext, statement: &Statement, params: &[Oid]) -> Result<Arc<Plan>> {
+    prepare_with(cx, statement, ParamTypes::declared(params))
+}
+
+/// As `prepare`, with parameters that may have names.
+pub(crate) fn prepare_with(
+    cx: &PlanContext,
+    statement: &Statement,
+    mut types: ParamTypes,
+) -> Result<Arc<Plan>> {
+    if let Body::Explain(explain) = &statement.body {
+        return prepare_explain(cx, explain, types);
+    }
+    let (mut locks, mut effort, mut portable) = (Locks::default(), Effort::default(), None);
+    let (kind, columns) = match &statement.body {
+        Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
+            let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
+            plan_procedure(cx, &statement.text, call, &mut types)?
+        }
+        Body::Bindable(_) => {
+            let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
+            locks = locks_of(&bound);
+            effort = Effort::of(&bound);
+            match need::check(&cx.catalog, cx.info.role, &bound) {
+                // What cannot be planned may not be run either: that is what the role is told.
+                Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
+                Ok(()) => {
+                    portable = Portable::of(cx, &bound);
+                    let (kind, columns) = plan_bound(cx, bound)?;
+                    locks = locks.with_references(&kind);
+                    (kind, columns)
+                }
+            }
+        }
+        Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Session(_) => {
+            (PlanKind::Ddl(Box::new(statement.clone())), None)
+        }
+        Body::Explain(_) | Body::Copy(_) => {
+            return Err(SqlError::internal("COPY is not planned here"));
+        }
+    };
+    let (params, catalog) = (types.types().to_vec(), cx.catalog.clone());
+    Ok(Arc::new(Plan { params, columns, kind, catalog, role: cx.info.role, locks, effort, portable }))
+}
+
+/// The columns that a statement gives, if it gives rows.
+fn columns_of(bound: &Bound) -> Option<Vec<OutputColumn>> {
+    match bound {
+        Bound::Query(query) => Some(output_columns(&query.targets)),
+        Bound::Modify(modify) => (!modify.returning.is_empty()).then(|| output_columns(&modify.returning)),
+    }
+}
+
+fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Vec<OutputColumn>>)> {
+    if let Some((parts, columns)) = plan_parts(cx, &mut bound)? {
+        return Ok((PlanKind::Parts(Box::new(parts)), columns));
+    }
+    match bound {
+        Bound::Query(query) => {
+            let columns = output_columns(&query.targets);
+            let call = if executor(cx) == "relational" { None } else { lone_call(&query)? };
+            let kind = match call {
+                Some(call) => PlanKind::Call(Box::new(call)),
+                None => plan_query(cx, query)?,
+            };
+            Ok((kind, Some(columns)))
+        }
+        Bound::Modify(modify) => {
+            let (plan, columns) = plan_modify(cx, &modify, Around::default())?;
+            Ok((PlanKind::Modify(Box::new(plan)), columns))
+        }
+    }
+}
+
+fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -> Result<Arc<Plan>> {
+    let begun = Instant::now();
+    if matches!(explain.statement.body, Body::Session(_) | Body::Copy(_)) {
+        return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
+    }
+    let (statement, creation) = match &explain.statement.body {
+        Body::Definition(definition) if let Definition::CreateTableAs(create) = &**definition => {
+            if matches!(create.query.body, Body::Session(_)) {
+                return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
+            }
+            (&*create.query, Some(prepare_with(cx, &explain.statement, types.clone())?))
+        }
+        _ => (&explain.statement, None),
+    };
+    let plan = prepare_with(cx, statement, types.clone())?;
+    let effort = if creation.is_some() { Effort::Any } else { plan.effort };
+    let query = match (&plan.kind, &statement.body) {
+        (
+            PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
+            Body::Bindable(_),
+        ) => Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
+            Bound::Query(mut query) => {
+                pull_up(&mut query, &cx.catalog)?;
+                query
+            }
+            Bound::Modify(modify) => modify.query,
+        }),
+        _ => None,
+    };
+    let options = Options {
+        analyze: explain.analyze,
+        verbose: explain.verbose,
+        costs: explain.costs,
+        timing: explain.timing,
+        summary: explain.summary,
+        format: explain.format,
+    };
+    let ty = match explain.format {
+        ExplainFormat::Json => Oid::JSON,
+        ExplainFormat::Xml => Oid::XML,
+        ExplainFormat::Text | ExplainFormat::Yaml => Oid::TEXT,
+    };
+    let column = OutputColumn { name: "QUERY PLAN".into(), ty: TypeRef::of(ty), origin: None };
+    let kind = match &plan.kind {
+        PlanKind::Denied(error) => PlanKind::Denied(error.clone()),
+        _ => PlanKind::Explain(Box::new(ExplainPlan {
+            options,
+            plan: plan.clone(),
+            query,
+            creation,
+            planning: begun.elapsed(),
+        })),
+    };
+    Ok(Arc::new(Plan {
+        params: plan.params.clone(),
+        columns: Some(vec![column]),
+        kind,
+        catalog: cx.catalog.clone(),
+        role: cx.info.role,
+        locks: plan.locks.clone(),
+        effort,
+        portable: None,
+    }))
+}
+
+/// The visible columns of a target list.
+pub(super) fn output_columns(targets: &[Target]) -> Vec<OutputColumn> {
+    let visible = targets.iter().filter(|t| !t.junk);
+    visible
+        .map(|t| OutputColumn {
+            name: t.name.clone(),
+            ty: crate::bind::output_type(&t.expr),
+            origin: t.origin,
+        })
+        .collect()
+}
+
+/// The type behind a type name, for PREPARE's parameter list.
+pub fn resolve_type(
+    catalog: &CatalogSnapshot,
+    info: &Arc<SessionInfo>,
+    ty: &sqlparser::ast::DataType,
+) -> Result<TypeRef> {
+    let mut params = ParamTypes::default();
+    let search_path = &info.search_path;
+    bind::resolve_type(&mut BindContext { catalog, search_path, session: info, params: &mut params }, ty)
+}

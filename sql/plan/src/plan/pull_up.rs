@@ -1,0 +1,270 @@
+//! Queries in FROM that only choose rows and compute columns become a part of the query around them: its conditions
+//! choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
+//! tables, so that only the rows that come out are locked. `push_down`: predicates for the queries that remain.
+
+mod push_down;
+
+use crate::bind::conjuncts_of;
+use crate::bind::same_expr;
+use crate::catalog::CatalogSnapshot;
+use crate::ir::expand::expand_ranges;
+use crate::ir::{
+    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, RowLock,
+    rewrite,
+};
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+use push_down::push_predicates;
+use rustc_hash::FxHashMap;
+
+/// Where in FROM a query stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    /// Every row of the answer has a row of it.
+    Free,
+    /// It is the side of an outer join that may have no row.
+    Optional,
+}
+
+/// Flattens a query and those inside it.
+pub fn pull_up(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+    let mut modifies = false;
+    query.for_each_query(0, &mut |q, _| {
+        modifies |= q.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_)));
+    });
+    if modifies { Ok(()) } else { flatten(query, catalog) }
+}
+
+fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
+    for cte in &mut query.ctes {
+        if let CteBody::Query(body) = &mut cte.body {
+            flatten(body, catalog)?;
+        }
+    }
+    for entry in &mut query.ranges {
+        if let FromKind::Subquery { query: inner, .. } = &mut entry.kind {
+            flatten(inner, catalog)?;
+        }
+    }
+    if let Some(set_op) = &mut query.set_op {
+        flatten(&mut set_op.left, catalog)?;
+        flatten(&mut set_op.right, catalog)?;
+    }
+    rewrite::query(query, 0, &mut |e, at| {
+        rewrite::simplify_exists(e);
+        match &mut e.kind {
+            ExprKind::Subquery(subquery) if at == 0 => flatten(&mut subquery.query, catalog),
+            _ => Ok(()),
+        }
+    })?;
+    if query.set_op.is_some() || !query.samples.is_empty() {
+        return Ok(());
+    }
+    if query.locking.iter().any(|lock| is_subquery(query, lock.range) && is_read_whole(query, lock.range)) {
+        expand_ranges(query)?;
+    }
+    let mut merged = vec![];
+    for range in (0..query.ranges.len() as u32).map(FromIndex) {
+        let place = query.from.iter().find_map(|item| place_of(item, range, true));
+
+        if let Some(place) = place.filter(|place| fits(query, range, *place, catalog)) {
+            merge(query, range, place)?;
+            merged.push(range);
+        }
+    }
+    push_predicates(query, catalog)?;
+    if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
+}
+
+fn is_subquery(query: &Query, range: FromIndex) -> bool {
+    matches!(query.ranges[range.0 as usize].kind, FromKind::Subquery { .. })
+}
+
+fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
+    let is_it = |item: &FromItem| matches!(item, FromItem::Range(own) if *own == range);
+    match item {
+        FromItem::Range(_) => (free && is_it(item)).then_some(Place::Free),
+        FromItem::Join { kind, left, right, .. } => match kind {
+            JoinKind::Inner | JoinKind::Cross => {
+                place_of(left, range, free).or_else(|| place_of(right, range, free))
+            }
+            JoinKind::Left if is_it(right) => Some(Place::Optional),
+            JoinKind::Left => place_of(left, range, free).or_else(|| place_of(right, range, false)),
+            JoinKind::Right => place_of(right, range, free).or_else(|| place_of(left, range, false)),
+            JoinKind::Full => None,
+        },
+    }
+}
+
+/// Whether a range is a query that can stand in the one around it.
+fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot) -> bool {
+    let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
+    let properties = inner.properties(None);
+    let can_move = match query.lock_on(range) {
+        Some(_) => {
+            inner.targets.iter().all(|target| target.expr.properties(Some(catalog)).allows(Rewrite::Move))
+        }
+        None => query.locking.is_empty() && properties.allows(Rewrite::Move),
+    };
+    let plain = properties.allows(Rewrite::Merge)
+        && inner.ctes.is_empty()
+        && !inner.from.is_empty()
+        && inner.samples.is_empty()
+        && !inner.targets.iter().any(|target| target.junk || target.expr.returns_set())
+        && !inner
+            .ranges
+            .iter()
+            .any(|entry| matches!(&entry.kind, FromKind::Values(rows) if reads_rows(rows)));
+    let is_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0 && c.column > 0);
+    let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
+    // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
+    let computes = place == Place::Free && query.grouping_sets.is_none();
+    // Two names of one column are two grouping keys.
+    let repeats = |at: usize| inner.targets[..at].iter().any(|t| same_expr(&t.expr, &inner.targets[at].expr));
+    if query.grouping_sets.is_some() && (0..inner.targets.len()).any(repeats) {
+        return false;
+    }
+    plain && (computes || only_columns()) && can_move && !is_read_whole(query, range)
+}
+
+/// Whether VALUES have something else in them than constants: only a query of its own may read what is beside it.
+fn reads_rows(values: &[Vec<Expr>]) -> bool {
+    let reads = |e: &Expr| matches!(e.kind, ExprKind::Column(_) | ExprKind::Subquery(_));
+    values.iter().flatten().any(|value| rewrite::any(value, &reads))
+}
+
+/// Whether anything reads whole rows or system columns of a range.
+fn is_read_whole(query: &Query, range: FromIndex) -> bool {
+    let mut found = false;
+    query.for_each_query(0, &mut |inner, depth| {
+        inner.for_each_expr(&mut |e| {
+            e.walk(&mut |e| {
+                found |= matches!(
+                    &e.kind,
+                    ExprKind::Column(c) if c.levels_up == depth && c.range == range && c.column <= 0
+                );
+            });
+        });
+    });
+    found
+}
+
+fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
+    let entry = &mut query.ranges[range.0 as usize].kind;
+    let FromKind::Subquery { query: inner, .. } = std::mem::replace(entry, FromKind::Values(vec![])) else {
+        return Err(SqlError::internal("a query in FROM that is none"));
+    };
+    let (mut inner, base) = (*inner, query.ranges.len() as u32);
+    rewrite::move_ctes(&mut inner, 1, -1)?;
+    rewrite::query(&mut inner, 0, &mut |e, at| {
+        if let ExprKind::Column(column) = &mut e.kind {
+            match column.levels_up {
+                own if own == at => column.range.0 += base,
+                outer if outer > at => column.levels_up -= 1,
+                _ => {}
+            }
+        }
+        Ok(())
+    })?;
+    let Query { ranges, mut from, filter, targets, locking, .. } = inner;
+    query.locking.retain(|lock| lock.range != range);
+    query
+        .locking
+        .extend(locking.into_iter().map(|lock| RowLock { range: FromIndex(lock.range.0 + base), ..lock }));
+    query.ranges.extend(ranges);
+    from.iter_mut().for_each(|item| renumber(item, &|own| FromIndex(own.0 + base)));
+    let cross = |left, right| FromItem::Join {
+        kind: JoinKind::Cross,
+        left: Box::new(left),
+        right: Box::new(right),
+        on: None,
+        range: None,
+    };
+    let item = from.into_iter().reduce(cross).ok_or_else(|| SqlError::internal("a query without FROM"))?;
+    let (mut item, mut filter) = (Some(item), filter);
+    query.from.iter_mut().for_each(|from| put(from, range, &mut item, &mut filter, place));
+    // Its own conditions come first: they may keep errors away from the others.
+    query.filter = both(filter, query.filter.take());
+    rewrite::query(query, 0, &mut |e, depth| {
+        let ExprKind::Column(ColumnRef { levels_up, range: of, column }) = e.kind else { return Ok(()) };
+        if levels_up == depth && of == range {
+            let target = usize::try_from(column - 1).ok().and_then(|at| targets.get(at));
+            let mut new = target.ok_or_else(|| SqlError::internal("column of a query in FROM"))?.expr.clone();
+            rewrite::sink(&mut new, depth)?;
+            *e = new;
+        }
+        Ok(())
+    })
+}
+
+/// Puts `new` in the place of a range; below an outer join the join asks `filter`.
+fn put(
+    item: &mut FromItem,
+    range: FromIndex,
+    new: &mut Option<FromItem>,
+    filter: &mut Option<Expr>,
+    place: Place,
+) {
+    match item {
+        FromItem::Range(own) if *own == range => {
+            if let Some(new) = new.take() {
+                *item = new;
+            }
+        }
+        FromItem::Range(_) => {}
+        FromItem::Join { left, right, on, .. } => {
+            let is_right = matches!(&**right, FromItem::Range(own) if *own == range);
+            if is_right && place == Place::Optional {
+                *on = both(filter.take(), on.take());
+            }
+            put(left, range, new, filter, place);
+            put(right, range, new, filter, place);
+        }
+    }
+}
+
+fn both(first: Option<Expr>, second: Option<Expr>) -> Option<Expr> {
+    match (first, second) {
+        (Some(first), Some(second)) => {
+            let all = [&first, &second].into_iter().flat_map(conjuncts_of).cloned().collect();
+            Some(Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL)))
+        }
+        (first, second) => first.or(second),
+    }
+}
+
+fn renumber(item: &mut FromItem, to: &dyn Fn(FromIndex) -> FromIndex) {
+    match item {
+        FromItem::Range(range) => *range = to(*range),
+        FromItem::Join { left, right, range, .. } => {
+            renumber(left, to);
+            renumber(right, to);
+            if let Some(range) = range {
+                *range = to(*range);
+            }
+        }
+    }
+}
+
+/// Takes ranges that nothing reads any more out of a query.
+fn forget(query: &mut Query, gone: &[FromIndex]) -> Result<()> {
+    let left = (0..query.ranges.len() as u32).map(FromIndex).filter(|range| !gone.contains(range));
+    let places: FxHashMap<FromIndex, FromIndex> = left.zip((0..).map(FromIndex)).collect();
+    let to = |range: FromIndex| places.get(&range).copied().unwrap_or(range);
+    query.from.iter_mut().for_each(|item| renumber(item, &to));
+    query.locking.iter_mut().for_each(|lock| lock.range = to(lock.range));
+    rewrite::query(query, 0, &mut |e, depth| {
+        if let ExprKind::Column(column) = &mut e.kind
+            && column.levels_up == depth
+        {
+            column.range = to(column.range);
+        }
+        Ok(())
+    })?;
+    let mut at = 0;
+    query.ranges.retain(|_| {
+        at += 1;
+        places.contains_key(&FromIndex(at - 1))
+    });
+    Ok(())
+}

@@ -1,0 +1,204 @@
+//! SELECT in the row executor: rows of one table, filtered, projected, limited.
+
+use super::BatchPlan;
+use super::access::{Access, TableRead};
+use super::table_read::{choose, has_volatile, slot_of};
+use crate::Result;
+use crate::catalog::{CatalogSnapshot, Descriptor, NEXTVAL};
+use crate::expr::{Compiled, compile};
+use crate::ir::{Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, Query, Rewrite, RowLock, rewrite};
+use crate::table::TableCodec;
+
+/// A SELECT over one table, or over no table at all.
+#[derive(Debug)]
+pub struct SelectPlan {
+    /// `None`: one empty row (SELECT without FROM).
+    pub read: Option<TableRead>,
+    /// Without a table: the WHERE clause.
+    pub filter: Option<Compiled>,
+    pub targets: Vec<Compiled>,
+    /// The arguments of the calls of `nextval` in the targets.
+    pub sequences: Box<[Compiled]>,
+    pub limit: Option<Compiled>,
+    pub offset: Option<Compiled>,
+    /// One row by its key and plain expressions: memory alone can answer.
+    pub immediate: bool,
+    /// The clause that locks the table's rows.
+    pub lock: Option<RowLock>,
+    /// The row's key goes out behind the targets, for a cursor.
+    pub shows_key: bool,
+    /// For the values with which it would read many more rows than it gives: see `choose`.
+    pub(super) otherwise: Option<Box<BatchPlan>>,
+}
+
+/// Plans a query over one table at most; `None`: it does more than to read it.
+pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<SelectPlan>> {
+    let Some(source) = source_of(query) else { return Ok(None) };
+    if !fits(query) {
+        return Ok(None);
+    }
+    let visible = query.targets.iter().filter(|t| !t.junk).map(|t| &t.expr);
+    let constant = |e: &Option<Expr>| e.as_ref().map(|e| compile(e, &|_| None)).transpose();
+    let (limit, offset) = (constant(&query.limit)?, constant(&query.offset)?);
+    let sequences = sequence_calls(visible.clone())?;
+    let Source::Table(range, descriptor) = source else {
+        if !query.order_by.is_empty() {
+            return Ok(None);
+        }
+        return Ok(Some(SelectPlan {
+            read: None,
+            filter: constant(&query.filter)?,
+            targets: visible.map(|e| compile(e, &|_| None)).collect::<Result<_>>()?,
+            sequences,
+            limit,
+            offset,
+            immediate: false,
+            lock: None,
+            shows_key: false,
+            otherwise: None,
+        }));
+    };
+    let Descriptor::Table(table) = descriptor else { return Ok(None) };
+    let codec = TableCodec::of(catalog, table.oid)?;
+    let width = codec.width();
+    let wanted = wanted_columns(visible.clone().chain(&query.filter), range, width);
+    let Some(wanted) = wanted else { return Ok(None) };
+    let read = choose(&codec, range, query.filter.as_ref(), &query.order_by, query.limit.is_some(), wanted)?;
+    if !read.ordered {
+        return Ok(None);
+    }
+    let targets = visible.map(|e| compile(e, &|c| slot_of(c, range, width))).collect::<Result<_>>()?;
+    let lock = query.lock_on(range).copied();
+    let plain = !query.targets.iter().map(|t| &t.expr).chain(&query.filter).any(has_volatile);
+    let one = matches!(read.access, Access::Key(_)) && limit.is_none() && offset.is_none();
+    let immediate = plain && one && lock.is_none();
+    Ok(Some(SelectPlan {
+        read: Some(read),
+        filter: None,
+        targets,
+        sequences,
+        limit,
+        offset,
+        immediate,
+        lock,
+        shows_key: false,
+        otherwise: None,
+    }))
+}
+
+enum Source<'q> {
+    Nothing,
+    Table(FromIndex, &'q Descriptor),
+}
+
+fn source_of(query: &Query) -> Option<Source<'_>> {
+    match &query.from[..] {
+        [] => Some(Source::Nothing),
+        [FromItem::Range(range)] => match &query.ranges.get(range.0 as usize)?.kind {
+            FromKind::Table(descriptor) => Some(Source::Table(*range, descriptor)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Whether the row executor has everything that the query asks for.
+fn fits(query: &Query) -> bool {
+    let exprs =
+        query.targets.iter().map(|t| &t.expr).chain(&query.filter).chain(&query.limit).chain(&query.offset);
+    query.samples.is_empty()
+        && is_one_select(query)
+        && exprs.into_iter().all(is_scalar)
+        && !needs_row_program(query)
+}
+
+/// Whether side effects are due where the row executor has none: it skips the select list under OFFSET, and fetches values
+/// only for a select list's `nextval` of a constant.
+fn needs_row_program(query: &Query) -> bool {
+    let calls_nextval = |e: &Expr, with: fn(&Expr) -> bool| {
+        rewrite::any(
+            e,
+            &|e| matches!(&e.kind, ExprKind::Call { function: NEXTVAL, args, .. } if args.iter().all(with)),
+        )
+    };
+    let is_skipped = |e: &Expr| query.offset.is_some() && !e.properties(None).allows(Rewrite::Prefetch);
+    query.filter.iter().chain(&query.limit).chain(&query.offset).any(|e| calls_nextval(e, |_| true))
+        || query
+            .targets
+            .iter()
+            .any(|t| is_skipped(&t.expr) || calls_nextval(&t.expr, |arg| !is_constant(arg)))
+}
+
+/// Whether a query is one SELECT whose rows are not grouped, compared with each other or taken from WITH.
+pub(super) fn is_one_select(query: &Query) -> bool {
+    query.group_by.is_empty()
+        && query.grouping_sets.is_none()
+        && !query.aggregated
+        && query.having.is_none()
+        && query.windows.is_empty()
+        && matches!(query.distinct, Distinct::No)
+        && !query.with_ties
+        && query.set_op.is_none()
+        && query.ctes.is_empty()
+}
+
+/// Whether an expression can be evaluated a row at a time without waiting: a function of the user runs statements.
+pub(super) fn is_scalar(expr: &Expr) -> bool {
+    let mut scalar = true;
+    expr.walk(&mut |e| {
+        scalar &= match &e.kind {
+            ExprKind::Subquery(_)
+            | ExprKind::Aggregate(_)
+            | ExprKind::Window(_)
+            | ExprKind::SetCall { .. }
+            | ExprKind::Grouping(_) => false,
+            ExprKind::Call { function, .. } => !function.runs_statements(),
+            _ => true,
+        };
+    });
+    scalar
+}
+
+/// Positions of the columns that the expressions read; `None` when one is not a plain column
+/// (whole rows, system columns).
+pub(super) fn wanted_columns<'e>(
+    exprs: impl Iterator<Item = &'e Expr>,
+    range: FromIndex,
+    width: usize,
+) -> Option<Vec<usize>> {
+    let mut wanted = vec![];
+    let mut plain = true;
+    for expr in exprs {
+        expr.walk(&mut |e| {
+            if let ExprKind::Column(column) = &e.kind {
+                match slot_of(*column, range, width) {
+                    Some(slot) if !wanted.contains(&slot) => wanted.push(slot),
+                    Some(_) => {}
+                    None => plain = false,
+                }
+            }
+        });
+    }
+    plain.then_some(wanted)
+}
+
+/// The arguments of the calls of `nextval` in expressions. Those that depend on a row are left out:
+/// such a call fails when it runs.
+pub(crate) fn sequence_calls<'e>(exprs: impl Iterator<Item = &'e Expr>) -> Result<Box<[Compiled]>> {
+    let mut arguments = vec![];
+    for expr in exprs {
+        expr.walk(&mut |e| match &e.kind {
+            ExprKind::Call { function, args, .. } if *function == NEXTVAL => {
+                arguments.extend(args.first().filter(|a| is_constant(a)));
+            }
+            _ => {}
+        });
+    }
+    arguments.into_iter().map(|argument| compile(argument, &|_| None)).collect()
+}
+
+fn is_constant(expr: &Expr) -> bool {
+    let mut constant = is_scalar(expr);
+    expr.walk(&mut |e| constant &= !matches!(e.kind, ExprKind::Column(_)));
+    constant
+}

@@ -1,0 +1,140 @@
+//! How many rows an access names, for the values of one execution. A value costs a binary search: statements that take
+//! microseconds ask this.
+
+use super::{Contents, UNEQUAL};
+use crate::bind::conjuncts_of;
+use crate::plan::access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound};
+use crate::statistics::ColumnStatistics;
+use crate::table::IndexSource;
+use crate::types::Datum;
+use smallvec::SmallVec;
+use std::ops;
+
+/// The share that a value names where nothing is known of it: so few that the index which was made for it is used.
+const INDEXED: f64 = 0.001;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Named {
+    pub rows: f64,
+    /// It rests on statistics, not on assumptions.
+    pub(crate) is_known: bool,
+}
+
+/// The share of the rows that values for the first columns of a key name.
+struct Naming<'n> {
+    of: &'n Contents<'n>,
+    /// Position among the table's indexes; `None`: the primary key.
+    index: Option<usize>,
+    is_known: bool,
+}
+
+impl Contents<'_> {
+    pub fn named(&self, access: &Access) -> Named {
+        let mut naming = Naming { of: self, index: access.index(), is_known: self.statistics.is_some() };
+        let share = match access {
+            Access::Key(_) | Access::Current(_) => return Named { rows: 1.0, is_known: true },
+            Access::Rows(range) | Access::Index { range, .. } => naming.range(range),
+            Access::List(list) => naming.list(list),
+            // There are no statistics of terms.
+            Access::Terms(_) => return Named { rows: (self.rows * INDEXED).max(1.0), is_known: false },
+        };
+        let rows = (self.rows * share.min(1.0) * naming.in_index()).max(1.0);
+        Named { rows, is_known: naming.is_known }
+    }
+}
+
+impl<'n> Naming<'n> {
+    /// The column at a place of the key, with its statistics.
+    fn column(&mut self, place: usize) -> Option<(i16, &'n ColumnStatistics)> {
+        let of = self.of;
+        let position = match self.index {
+            None => of.codec.key_columns().nth(place),
+            Some(index) => match of.codec.indexes[index].parts.get(place).map(|part| &part.source) {
+                Some(IndexSource::Column(position)) => Some(*position),
+                _ => None,
+            },
+        };
+        let found = position.map(|at| at as i16 + 1).and_then(|number| Some((number, of.column(number)?)));
+        self.is_known &= found.is_some();
+        found
+    }
+
+    /// Whether values for so many columns name one row at most.
+    fn is_unique(&self, columns: usize) -> bool {
+        match self.index.map(|index| &self.of.codec.indexes[index]) {
+            Some(index) => index.unique && index.parts.len() == columns,
+            None => columns > 0 && self.of.codec.key_columns().count() == columns,
+        }
+    }
+
+    /// `list`: the values of the column behind them.
+    fn equal(&mut self, bounds: &[Bound], list: Option<&Bound>) -> f64 {
+        let (of, list) = (self.of, list.map(|list| self.of.value(&list.value)));
+        let items = match &list {
+            Some(Some(Datum::Array(list))) => list.items.len() as f64,
+            _ => 1.0,
+        };
+        if self.is_unique(bounds.len() + usize::from(list.is_some())) {
+            return items / of.rows;
+        }
+        let (mut known, mut assumed) = (SmallVec::<[(i16, f64); 4]>::new(), 1.0);
+        for (place, bound) in bounds.iter().enumerate() {
+            match self.column(place) {
+                Some((number, column)) => {
+                    known.push((number, column.share_equal(of.value(&bound.value).as_ref(), of.rows)));
+                }
+                None => assumed *= INDEXED,
+            }
+        }
+        if let Some(list) = list {
+            match self.column(bounds.len()) {
+                Some((number, column)) => known.push((number, of.share_listed(column, list.as_ref()))),
+                None => assumed *= items * INDEXED,
+            }
+        }
+        assumed * of.share_together(&known)
+    }
+
+    fn range(&mut self, range: &RangeBound) -> f64 {
+        let equal = self.equal(&range.equal, None);
+        let ends = i32::from(range.lower.is_some()) + i32::from(range.upper.is_some());
+        if ends == 0 && range.present.is_none() {
+            return equal;
+        }
+        let between = self.column(range.equal.len()).and_then(|(_, column)| {
+            let (lower, upper) = (self.end(range.lower.as_ref())?, self.end(range.upper.as_ref())?);
+            column.share_between(lower.as_ref(), upper.as_ref(), self.of.rows)
+        });
+        self.is_known &= between.is_some();
+        equal * between.unwrap_or_else(|| UNEQUAL.powi(ends))
+    }
+
+    /// Of an end that compares several columns only the first counts.
+    fn end(&self, edge: Option<&Edge>) -> Option<ops::Bound<Datum>> {
+        let Some(edge) = edge else { return Some(ops::Bound::Unbounded) };
+        let value = self.of.value(&edge.values.first()?.value)?;
+        Some(match edge.inclusive == Inclusive::Yes || edge.values.len() > 1 {
+            true => ops::Bound::Included(value),
+            false => ops::Bound::Excluded(value),
+        })
+    }
+
+    fn list(&mut self, list: &KeyList) -> f64 {
+        match &list.items {
+            KeyItems::Array { before, array } => self.equal(before, Some(array)),
+            KeyItems::Each(items) => items.iter().map(|bounds| self.equal(bounds, None)).sum(),
+        }
+    }
+
+    /// The share of the table's rows that the index has.
+    fn in_index(&self) -> f64 {
+        let of = self.of;
+        let Some(index) = self.index.map(|index| &of.codec.indexes[index]) else { return 1.0 };
+        let Some(predicate) = &index.predicate else { return 1.0 };
+        let share = || of.share_passing(&conjuncts_of(&predicate.bound));
+        match &of.statistics {
+            Some(statistics) => *statistics.in_indexes.lock().entry(index.oid).or_insert_with(share),
+            None => share(),
+        }
+    }
+}

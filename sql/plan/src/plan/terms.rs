@@ -1,0 +1,141 @@
+//! The conditions of a filter that an inverted index can find candidates for. It guarantees none of them.
+
+use super::table_read::{comparable, depends_on_rows, slot_of};
+use crate::Result;
+use crate::bind::same_over;
+use crate::expr::{Compiled, EvalContext, compile};
+use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
+use crate::kernels::trigram;
+use crate::registry::Registry;
+use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Search, Side, TableCodec};
+
+/// Rows that may pass some conditions, by the terms that they have in an inverted index. They come in key order.
+#[derive(Debug)]
+pub struct TermSearch {
+    /// Position among the table's indexes.
+    pub index: usize,
+    condition: Condition,
+}
+
+#[derive(Debug)]
+enum Condition {
+    /// The operand sees no row.
+    Asks {
+        column: u8,
+        class: Class,
+        operator: Operator,
+        operand: Box<Compiled>,
+    },
+    All(Vec<Condition>),
+    Any(Vec<Condition>),
+}
+
+impl TermSearch {
+    /// With the conjuncts over `range` that it goes by. `None`: the index is not inverted, or serves none. Whether it has
+    /// all rows that are wanted is the caller's to know.
+    pub(super) fn of(
+        codec: &TableCodec,
+        index: usize,
+        range: FromIndex,
+        conjuncts: &[&Expr],
+    ) -> Result<Option<(TermSearch, Vec<usize>)>> {
+        let Some(inverted) = &codec.indexes[index].inverted else { return Ok(None) };
+        let matcher = Matcher { inverted, range, width: codec.width() };
+        let (mut all, mut used) = (vec![], vec![]);
+        for (at, conjunct) in conjuncts.iter().enumerate() {
+            if let Some(condition) = matcher.condition(conjunct)? {
+                all.push(condition);
+                used.push(at);
+            }
+        }
+        Ok((!all.is_empty()).then_some((TermSearch { index, condition: Condition::All(all) }, used)))
+    }
+
+    /// The terms to look for, with the values of one execution.
+    pub fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
+        self.condition.terms(eval)
+    }
+}
+
+impl Condition {
+    fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
+        let each =
+            |parts: &[Condition]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
+        match self {
+            Condition::Asks { column, class, operator, operand } => {
+                let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
+                // Whether its error is due, the filter tells.
+                let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
+                class.search(*column, *operator, &operand, &threshold)
+            }
+            Condition::All(parts) => each(parts).map(Search::all),
+            Condition::Any(parts) => each(parts).map(Search::any),
+        }
+    }
+}
+
+struct Matcher<'a> {
+    inverted: &'a Inverted,
+    range: FromIndex,
+    width: usize,
+}
+
+impl Matcher<'_> {
+    /// What holds wherever an expression is true.
+    fn condition(&self, expr: &Expr) -> Result<Option<Condition>> {
+        let each = |parts: &[Expr]| parts.iter().map(|part| self.condition(part)).collect::<Result<Vec<_>>>();
+        Ok(match &expr.kind {
+            ExprKind::And(parts) => {
+                let known: Vec<Condition> = each(parts)?.into_iter().flatten().collect();
+                (!known.is_empty()).then_some(Condition::All(known))
+            }
+            ExprKind::Or(arms) => each(arms)?.into_iter().collect::<Option<Vec<_>>>().map(Condition::Any),
+            ExprKind::Call { args, .. } => match &args[..] {
+                [left, right] if !depends_on_rows(right) => self.call(expr, (left, Side::Left), right)?,
+                [left, right] if !depends_on_rows(left) => self.call(expr, (right, Side::Right), left)?,
+                _ => None,
+            },
+            _ => None,
+        })
+    }
+
+    fn call(&self, call: &Expr, (indexed, side): (&Expr, Side), operand: &Expr) -> Result<Option<Condition>> {
+        let ExprKind::Call { function, operator, .. } = &call.kind else { return Ok(None) };
+        let registry = Registry::get();
+        let Some(function) = registry.proc(*function) else { return Ok(None) };
+        let is_equality = registry.operator(*operator).is_some_and(|row| row.name == "=");
+        for column in self.inverted.columns.iter().filter(|column| self.is(indexed, column)) {
+            let operator = match column.class {
+                Class::Whole(ty) => {
+                    (is_equality && comparable(ty, operand.ty.oid)).then_some(Operator::Equals)
+                }
+                // As those of another type the same elements may be equal to others.
+                Class::Elements(_) if operand.ty.oid != column.ty.oid => None,
+                class => class.operator(function.src, side),
+            };
+            let Some(operator) = operator else { continue };
+            let (column, class) = (column.place, column.class);
+            // What a constant leaves open is better left to a scan, which can be shared among threads.
+            if let ExprKind::Const(value) = &operand.kind
+                && matches!(class.search(column, operator, value, &|_| 1.0)?, Search::Everything)
+            {
+                continue;
+            }
+            let operand = Box::new(compile(operand, &|_| None)?);
+            return Ok(Some(Condition::Asks { column, class, operator, operand }));
+        }
+        Ok(None)
+    }
+
+    /// Whether an expression of the query is what a column of the index holds, also behind a relabelling cast.
+    fn is(&self, expr: &Expr, column: &InvertedColumn) -> bool {
+        match (&expr.kind, &column.source) {
+            (_, IndexSource::Expression(stored)) if same_over(expr, &stored.bound, self.range) => true,
+            (ExprKind::Column(named), IndexSource::Column(at)) => {
+                slot_of(*named, self.range, self.width) == Some(*at)
+            }
+            (ExprKind::Cast { kind: CastKind::Relabel, arg, .. }, _) => self.is(arg, column),
+            _ => false,
+        }
+    }
+}

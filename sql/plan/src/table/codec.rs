@@ -1,0 +1,417 @@
+//! A table's rows: values to key and row bytes, and back.
+
+use super::columnar::CopyForm;
+use super::current::UserTypes;
+use super::index::IndexCodec;
+use super::nested;
+use super::successor::Successor;
+use super::usage::TableUsage;
+use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
+use crate::catalog::keys::key_kind_of;
+use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
+use crate::types::{self, Datum, Io, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use std::sync::{Arc, OnceLock};
+use storage::engine::Span;
+use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, prefix_span, table_prefix};
+use storage::row::{Layout, Presence, RowReader, RowWriter, layout_id};
+
+/// Bytes that a key gets beside its prefix at first: two integers or a short text.
+const KEY_ROOM: usize = 24;
+
+/// A column of the row's key.
+#[derive(Clone, Copy, Debug)]
+struct KeyColumn {
+    /// Position among the table's columns.
+    column: usize,
+    kind: KeyKind,
+}
+
+/// A row layout with the place of every column in it.
+#[derive(Debug)]
+struct CompiledLayout {
+    layout: Layout,
+    /// By column position: index in the layout.
+    place: Vec<Option<usize>>,
+}
+
+/// A row in work. What is not set is null.
+pub struct RowEncoder<'c> {
+    types: &'c [TypeRef],
+    user_types: &'c UserTypes,
+    places: &'c [Option<usize>],
+    row: RowWriter<'c>,
+}
+
+impl<'c> RowEncoder<'c> {
+    /// Sets a column, unless the key holds it.
+    pub fn set(&mut self, column: usize, value: &Datum) {
+        let Some(place) = self.places[column] else { return };
+        let ty = self.types[column].oid;
+        match self.user_types.stored(ty, value) {
+            Some(stored) => set_row(&mut self.row, place, &stored, ty),
+            None => set_row(&mut self.row, place, value, ty),
+        }
+    }
+
+    pub fn set_all(&mut self, values: &[Datum]) {
+        values.iter().enumerate().for_each(|(column, value)| self.set(column, value));
+    }
+
+    /// The stored row, and a column's place in it; `None`: the key holds the column.
+    pub fn column(&mut self, column: usize) -> Option<(&mut RowWriter<'c>, usize)> {
+        self.places[column].map(|place| (&mut self.row, place))
+    }
+
+    /// Appends the row and begins the next one.
+    pub fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        self.row.finish(out).map_err(|_| {
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "row is too big: the limit is 64 MB")
+        })
+    }
+}
+
+/// Everything needed to read and write the rows of one table version, and the entries of its
+/// indexes. Rows of values have one slot per column number, dropped columns included.
+#[derive(Debug)]
+pub struct TableCodec {
+    pub table: TableDescriptor,
+    types: Vec<TypeRef>,
+    /// Positions of the columns that were not dropped.
+    live: Vec<usize>,
+    /// What a row older than the column shows.
+    missing: Vec<Datum>,
+    prefix: Vec<u8>,
+    key: Vec<KeyColumn>,
+    layouts: Vec<CompiledLayout>,
+    user_types: UserTypes,
+    /// Those of the table, then what its writers keep of its successor.
+    pub indexes: Vec<IndexCodec>,
+    pub(super) usage: OnceLock<TableUsage>,
+    copy_form: OnceLock<CopyForm>,
+}
+
+impl TableCodec {
+    /// The codec of a table, compiled once per snapshot. That of a view knows its columns and stores nothing.
+    pub fn of(catalog: &CatalogSnapshot, table: Oid) -> Result<Arc<TableCodec>> {
+        catalog.compiled.get_or_make(table, || {
+            let missing = || SqlError::internal("codec of a table that is not there");
+            let found = catalog.get(table).and_then(|found| found.as_table());
+            TableCodec::new(found.ok_or_else(missing)?.as_ref(), catalog)
+        })
+    }
+
+    /// Compiles a descriptor. Fails on a key column of a type without key form.
+    pub fn new(table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<Arc<TableCodec>> {
+        catalog.refuse_unmigrated(table)?;
+        let types: Vec<TypeRef> = table.columns.iter().map(|c| catalog.base_type(c.ty)).collect();
+        let key = table
+            .key_columns
+            .iter()
+            .map(|number| {
+                let column = position(*number);
+                let ty = types[column].oid;
+                let kind = key_kind_of(ty, catalog).ok_or_else(|| no_key_form(ty))?;
+                Ok(KeyColumn { column, kind })
+            })
+            .collect::<Result<Vec<_>>>()?;
+        let mut indexes = catalog
+            .indexes_of(table.oid)
+            .filter(|index| index.has_entries())
+            .map(|index| IndexCodec::new(index, table, catalog))
+            .collect::<Result<Vec<_>>>()?;
+        // The successor's own codec has none.
+        let successor = catalog.successor_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
+        if let Some(successor) = successor {
+            indexes.extend(Successor::new(successor, table, catalog)?.parts());
+        }
+        let missing = table.columns.iter().zip(&types).map(|(c, ty)| missing_value(c, *ty, catalog));
+        Ok(Arc::new(TableCodec {
+            missing: missing.collect::<Result<_>>()?,
+            user_types: UserTypes::of(&types, catalog),
+            prefix: table_prefix(table.storage_id, 0),
+            layouts: table.layouts.iter().map(|layout| compile_layout(layout, &types)).collect(),
+            live: table.live_columns().map(|column| position(column.number)).collect(),
+            table: table.clone(),
+            types,
+            key,
+            indexes,
+            usage: OnceLock::new(),
+            copy_form: OnceLock::new(),
+        }))
+    }
+
+    /// Number of slots in a row of values.
+    pub fn width(&self) -> usize {
+        self.types.len()
+    }
+
+    pub fn column_type(&self, column: usize) -> TypeRef {
+        self.types[column]
+    }
+
+    /// Positions of the columns that were not dropped, ascending.
+    pub fn live_columns(&self) -> &[usize] {
+        &self.live
+    }
+
+    /// Positions of the key columns, in key order; empty for a hidden row id.
+    pub fn key_columns(&self) -> impl ExactSizeIterator<Item = usize> {
+        self.key.iter().map(|k| k.column)
+    }
+
+    pub fn has_row_id(&self) -> bool {
+        self.key.is_empty()
+    }
+
+    /// All rows of the table.
+    pub fn span(&self) -> Span {
+        prefix_span(&self.prefix)
+    }
+
+    pub fn copy_form(&self) -> &CopyForm {
+        self.copy_form.get_or_init(|| CopyForm::of(self))
+    }
+
+    /// Rows and index entries together.
+    pub fn storage_span(&self) -> Span {
+        storage_of(&self.table)
+    }
+
+    /// What the table is to become.
+    pub fn successor(&self) -> Option<&Arc<Successor>> {
+        self.indexes.last()?.successor()
+    }
+
+    /// `1, x`: the values in a key of the primary key or of a secondary index, for error details.
+    pub fn values_of_key(&self, index: Oid, key: &[u8], catalog: &CatalogSnapshot) -> Result<String> {
+        if let Some(successor) = self.successor()
+            && successor.holds(key)
+        {
+            return successor.next().values_of_key(index, key, catalog);
+        }
+        let mut texts = vec![];
+        let mut show = |ty: Oid, value: KeyDatum<'_>| -> Result<()> {
+            let value = match (value, self.user_types.labels(ty)) {
+                (KeyDatum::F32(order), Some(labels)) => labels.with_order(order).unwrap_or(Datum::Null),
+                (KeyDatum::Bytes(whole), _) if has_nested_key(ty, catalog) => {
+                    nested::read_value(&whole, ty, catalog)?
+                }
+                (value, _) => any_from_key(value, ty)?,
+            };
+            texts.push(text_of(ty, &value));
+            Ok(())
+        };
+        if index == self.table.primary_key {
+            let mut reader = KeyReader::new(&key[self.prefix.len()..]);
+            for part in &self.key {
+                show(self.types[part.column].oid, reader.read(part.kind, ColumnOrder::KEY)?)?;
+            }
+        } else {
+            let codec = self.indexes.iter().find(|i| i.oid == index);
+            let codec = codec.ok_or_else(|| SqlError::internal("key of an unknown index"))?;
+            for (part, value) in codec.values(key)? {
+                show(part.ty.oid, value)?;
+            }
+        }
+        Ok(texts.join(", "))
+    }
+
+    pub fn prefix(&self) -> &[u8] {
+        &self.prefix
+    }
+
+    /// The prefix of the table's row keys, with room for usual key columns.
+    pub fn search_key(&self) -> KeyWriter {
+        let mut bytes = Vec::with_capacity(self.prefix.len() + KEY_ROOM);
+        bytes.extend_from_slice(&self.prefix);
+        KeyWriter::after(bytes)
+    }
+
+    /// The key of a row with these values. `row_id` is used when the table has no primary key.
+    pub fn row_key(&self, values: &[Datum], row_id: i64) -> Result<Vec<u8>> {
+        self.row_key_in(self.search_key().finish(), values, row_id)
+    }
+
+    /// As `row_key`, in memory that begins with the table's prefix, whatever stands behind it.
+    pub fn row_key_in(&self, mut memory: Vec<u8>, values: &[Datum], row_id: i64) -> Result<Vec<u8>> {
+        memory.truncate(self.prefix.len());
+        let mut key = KeyWriter::after(memory);
+        if self.key.is_empty() {
+            key.push_i64(row_id, ColumnOrder::KEY);
+        }
+        for part in &self.key {
+            push_key(&mut key, &values[part.column], self.types[part.column].oid, ColumnOrder::KEY)?;
+        }
+        Ok(key.finish())
+    }
+
+    /// The row id of a table without primary key.
+    pub fn row_id(&self, key: &[u8]) -> Result<i64> {
+        let mut reader = KeyReader::new(&key[self.prefix.len()..]);
+        reader.read_i64(ColumnOrder::KEY)?.ok_or_else(|| SqlError::internal("row key without row id"))
+    }
+
+    /// The key of a row from its row key's columns alone, as index entries hold them.
+    pub fn key_from_suffix(&self, suffix: &[u8]) -> Vec<u8> {
+        let mut key = Vec::with_capacity(self.prefix.len() + suffix.len());
+        key.extend_from_slice(&self.prefix);
+        key.extend_from_slice(suffix);
+        key
+    }
+
+    /// The columns' part of a row key.
+    pub fn key_suffix<'k>(&self, key: &'k [u8]) -> &'k [u8] {
+        &key[self.prefix.len()..]
+    }
+
+    /// Appends the row bytes of the newest layout.
+    pub fn encode_row(&self, values: &[Datum], out: &mut Vec<u8>) -> Result<()> {
+        let mut row = self.encoder()?;
+        row.set_all(values);
+        row.finish(out)
+    }
+
+    /// Writes rows of the newest layout, one after the other.
+    pub fn encoder(&self) -> Result<RowEncoder<'_>> {
+        let current = self.layouts.last().ok_or_else(|| SqlError::internal("table without row layout"))?;
+        Ok(RowEncoder {
+            types: &self.types,
+            user_types: &self.user_types,
+            places: &current.place,
+            row: RowWriter::new(&current.layout),
+        })
+    }
+
+    /// Reads the `wanted` columns (positions, ascending not required) of a row into their slots of `out`.
+    pub fn decode(&self, key: &[u8], row: &[u8], wanted: &[usize], out: &mut [Datum]) -> Result<()> {
+        let id = layout_id(row)?;
+        let compiled = self.layout(id)?;
+        let reader = RowReader::new(&compiled.layout, row)?;
+        let mut from_key_wanted = false;
+        for &column in wanted {
+            match compiled.place.get(column).copied().flatten() {
+                Some(i) => {
+                    out[column] = match reader.presence(i) {
+                        Presence::Value => self.value(&reader, i, column)?,
+                        Presence::Null => Datum::Null,
+                        Presence::Missing => self.missing[column].clone(),
+                    }
+                }
+                None if self.key.iter().any(|k| k.column == column) => from_key_wanted = true,
+                None => out[column] = self.missing[column].clone(),
+            }
+        }
+        if from_key_wanted {
+            self.decode_key(key, wanted, compiled, out)?;
+        }
+        Ok(())
+    }
+
+    /// The value of a column, which stands in slot `i` of a row.
+    pub fn value(&self, row: &RowReader<'_>, i: usize, column: usize) -> Result<Datum> {
+        let ty = self.types[column];
+        let stored = from_row(row, i, ty)?;
+        Ok(if ty.oid < Oid::FIRST_USER { stored } else { self.user_types.shown(ty.oid, stored) })
+    }
+
+    /// Another number once columns show other values for the same rows: after ALTER TYPE.
+    pub(crate) fn shown_version(&self) -> u64 {
+        self.user_types.version
+    }
+
+    /// A row's columns, and the place of each of the table's columns among them.
+    pub fn open_row<'r>(&'r self, row: &'r [u8]) -> Result<(RowReader<'r>, &'r [Option<usize>])> {
+        let compiled = self.layout(layout_id(row)?)?;
+        Ok((RowReader::new(&compiled.layout, row)?, &compiled.place))
+    }
+
+    /// The value of a column that is not in the row's bytes: of the key, or what older rows show.
+    pub fn absent(&self, key: &[u8], column: usize) -> Result<Datum> {
+        if !self.key.iter().any(|k| k.column == column) {
+            return Ok(self.missing[column].clone());
+        }
+        let columns = key.get(self.prefix.len()..).ok_or_else(|| SqlError::internal("row key too short"))?;
+        let mut reader = KeyReader::new(columns);
+        for part in &self.key {
+            if part.column == column {
+                return from_key(reader.read(part.kind, ColumnOrder::KEY)?, self.types[column].oid);
+            }
+            reader.skip(part.kind, ColumnOrder::KEY)?;
+        }
+        Err(SqlError::internal("column that neither key nor row holds"))
+    }
+
+    fn decode_key(
+        &self,
+        key: &[u8],
+        wanted: &[usize],
+        compiled: &CompiledLayout,
+        out: &mut [Datum],
+    ) -> Result<()> {
+        let columns = key.get(self.prefix.len()..).ok_or_else(|| SqlError::internal("row key too short"))?;
+        let mut reader = KeyReader::new(columns);
+        for part in &self.key {
+            if wanted.contains(&part.column) && compiled.place[part.column].is_none() {
+                out[part.column] =
+                    from_key(reader.read(part.kind, ColumnOrder::KEY)?, self.types[part.column].oid)?;
+            } else {
+                reader.skip(part.kind, ColumnOrder::KEY)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn layout(&self, id: u16) -> Result<&CompiledLayout> {
+        // Rows of the newest layout are by far the most.
+        self.layouts.iter().rev().find(|l| l.layout.id() == id).ok_or_else(|| {
+            if self.layouts.last().is_some_and(|newest| newest.layout.id() < id) {
+                return SqlError::schema_changed();
+            }
+            SqlError::new(
+                SqlState::DATA_CORRUPTED,
+                format!("row of table \"{}\" has unknown layout {id}", self.table.name),
+            )
+        })
+    }
+}
+
+/// The layout that a table's rows need: every live column but the key columns that the key gives back.
+pub fn layout_columns(table: &TableDescriptor) -> Vec<i16> {
+    table
+        .live_columns()
+        .filter(|c| !(table.key_columns.contains(&c.number) && key_round_trips(c.ty.oid)))
+        .map(|c| c.number)
+        .collect()
+}
+
+fn text_of(ty: Oid, value: &Datum) -> String {
+    let mut text = vec![];
+    match value {
+        Datum::Null => return "null".into(),
+        value => types::output(ty, value, &Default::default(), &mut text),
+    }
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+pub(super) fn position(number: i16) -> usize {
+    usize::try_from(number - 1).expect("column numbers of descriptors start at 1")
+}
+
+pub(super) fn no_key_form(ty: Oid) -> SqlError {
+    SqlError::not_built(format!("an index on a column of type {}", types::format_type(ty, -1)))
+}
+
+fn missing_value(column: &Column, ty: TypeRef, catalog: &CatalogSnapshot) -> Result<Datum> {
+    let Some(text) = &column.missing else { return Ok(Datum::Null) };
+    Io { fmt: &Default::default(), lookup: catalog, now: None }.input(ty, text)
+}
+
+fn compile_layout(stored: &RowLayout, types: &[TypeRef]) -> CompiledLayout {
+    let mut place = vec![None; types.len()];
+    for (i, number) in stored.columns.iter().enumerate() {
+        place[position(*number)] = Some(i);
+    }
+    let kinds = stored.columns.iter().map(|number| phys_kind(types[position(*number)].oid));
+    CompiledLayout { layout: Layout::new(stored.id, kinds), place }
+}

@@ -1,0 +1,280 @@
+//! Entries of secondary indexes.
+
+use super::codec::{no_key_form, position};
+use super::exclusion::{self, Exclusion};
+use super::inverted::Inverted;
+use super::successor::{Part, Successor};
+use super::value::push_key;
+use crate::bind::bind_stored_expr;
+use crate::catalog::keys::{entries_prefix, key_kind_of};
+use crate::catalog::{CatalogSnapshot, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
+use crate::expr::{Compiled, EvalContext, compile};
+use crate::ir::Expr;
+use crate::types::{Datum, TypeRef};
+use crate::words::Deferral;
+use crate::{Oid, Result, SqlError};
+use smallvec::SmallVec;
+use std::sync::Arc;
+use storage::engine::Span;
+use storage::key::{ColumnOrder, KeyDatum, KeyKind, KeyReader, KeyWriter, Nulls, SortOrder, prefix_span};
+
+/// What follows the columns of an entry of a deferrable unique key: the key is the row's own, or a row beside others.
+const OWN: u8 = 0;
+const BESIDE: u8 = 1;
+
+/// Where the value of an index column comes from.
+#[derive(Clone, Debug)]
+pub enum IndexSource {
+    /// Position among the table's columns.
+    Column(usize),
+    Expression(Box<IndexExpr>),
+}
+
+/// An expression over the table's row (range 0), to match with a query's and to run.
+#[derive(Clone, Debug)]
+pub struct IndexExpr {
+    pub bound: Expr,
+    pub(super) compiled: Compiled,
+}
+
+#[derive(Clone, Debug)]
+pub struct IndexPart {
+    pub source: IndexSource,
+    pub ty: TypeRef,
+    pub kind: KeyKind,
+    pub order: ColumnOrder,
+}
+
+/// An index compiled for writing and reading entries.
+#[derive(Clone, Debug)]
+pub struct IndexCodec {
+    pub oid: Oid,
+    pub name: String,
+    pub unique: bool,
+    pub state: IndexState,
+    pub constraint: Oid,
+    pub deferral: Deferral,
+    pub exclusion: Option<Exclusion>,
+    /// What its entries are sorted by. An inverted index has none.
+    pub parts: Vec<IndexPart>,
+    pub inverted: Option<Inverted>,
+    /// Rows that do not meet it have no entry.
+    pub predicate: Option<IndexExpr>,
+    pub(super) nulls_not_distinct: bool,
+    pub(super) prefix: Vec<u8>,
+    /// It is no index of the table, but something of the table's successor.
+    pub(super) next: Option<Part>,
+}
+
+/// One entry as the store holds it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    pub key: Vec<u8>,
+    pub value: Vec<u8>,
+    /// No other row may have this key.
+    pub exclusive: bool,
+}
+
+/// What one row has in one index, in key order.
+pub type Entries = SmallVec<[Entry; 1]>;
+
+impl IndexExpr {
+    pub(super) fn into_compiled(self) -> Compiled {
+        self.compiled
+    }
+
+    pub(super) fn new(
+        text: &str,
+        want: Option<TypeRef>,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<IndexExpr> {
+        let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
+        crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
+        let width = table.columns.len();
+        let slot = |column: i16| usize::try_from(column).ok()?.checked_sub(1).filter(|slot| *slot < width);
+        let compiled = compile(&bound, &|c| slot(c.column))?;
+        Ok(IndexExpr { bound, compiled })
+    }
+}
+
+impl IndexCodec {
+    pub(super) fn new(
+        index: &IndexDescriptor,
+        table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
+    ) -> Result<IndexCodec> {
+        let exclusion = match index.exclusion[..] {
+            [] => None,
+            _ => Some(Exclusion::new(index, table, catalog)?),
+        };
+        let columns = match exclusion {
+            None if index.inverted => vec![],
+            None => index.columns.clone(),
+            Some(_) => exclusion::sorted(index, table, catalog)?.columns,
+        };
+        let parts = columns.iter().map(|column| part(column, table, catalog));
+        let condition = |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
+        let predicate = index.predicate.as_ref().map(condition).transpose()?;
+        let prefix = entries_prefix(table, index);
+        let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
+        let inverted = index.inverted.then(inverted).transpose()?;
+        Ok(IndexCodec {
+            oid: index.oid,
+            name: index.name.clone(),
+            unique: index.unique,
+            state: index.state,
+            constraint: index.constraint,
+            deferral: index.deferral,
+            exclusion,
+            parts: parts.collect::<Result<_>>()?,
+            inverted,
+            predicate,
+            nulls_not_distinct: index.nulls_not_distinct,
+            prefix,
+            next: None,
+        })
+    }
+
+    pub fn span(&self) -> Span {
+        prefix_span(&self.prefix)
+    }
+
+    /// What the table is to become, if it keeps something of that.
+    pub fn successor(&self) -> Option<&Arc<Successor>> {
+        self.next.as_ref().map(Part::successor)
+    }
+
+    /// A key writer positioned after the index prefix, for building search keys.
+    pub fn search_key(&self) -> KeyWriter {
+        KeyWriter::after(self.prefix.clone())
+    }
+
+    /// The entries of a row: from its values, and the columns' part of its row key.
+    pub fn entries(&self, values: &[Datum], row_suffix: &[u8], eval: &EvalContext<'_>) -> Result<Entries> {
+        match (&self.next, &self.inverted) {
+            (Some(next), _) => next.entries(values, row_suffix, eval),
+            (None, Some(inverted)) if self.takes(values, eval)? => inverted.entries(values, row_suffix, eval),
+            (None, Some(_)) => Ok(Entries::new()),
+            (None, None) => Ok(self.entry(values, row_suffix, eval)?.into_iter().collect()),
+        }
+    }
+
+    /// Whether a row meets the predicate, if there is one.
+    fn takes(&self, values: &[Datum], eval: &EvalContext<'_>) -> Result<bool> {
+        self.predicate.as_ref().map_or(Ok(true), |predicate| predicate.compiled.passes(eval, values))
+    }
+
+    /// As `entries`, for a sorted index of the table itself. `None`: a partial index has none for this row.
+    pub fn entry(
+        &self,
+        values: &[Datum],
+        row_suffix: &[u8],
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Entry>> {
+        if self.next.is_some() || self.inverted.is_some() {
+            return Err(SqlError::internal("one entry of an index that may have several"));
+        }
+        if !self.takes(values, eval)? {
+            return Ok(None);
+        }
+        let mut key = self.search_key();
+        let mut has_null = false;
+        for part in &self.parts {
+            match &part.source {
+                IndexSource::Column(column) => {
+                    has_null |= values[*column].is_null();
+                    push_key(&mut key, &values[*column], part.ty.oid, part.order)?;
+                }
+                IndexSource::Expression(expr) => {
+                    let value = expr.compiled.eval(eval, values)?;
+                    has_null |= value.is_null();
+                    push_key(&mut key, &value, part.ty.oid, part.order)?;
+                }
+            }
+        }
+        let mut key = key.finish();
+        let exclusive = self.unique && (!has_null || self.nulls_not_distinct);
+        if self.is_shared() {
+            key.push(if exclusive { OWN } else { BESIDE });
+        }
+        if exclusive {
+            return Ok(Some(Entry { key, value: row_suffix.to_vec(), exclusive }));
+        }
+        key.extend_from_slice(row_suffix);
+        Ok(Some(Entry { key, value: vec![], exclusive }))
+    }
+
+    /// Whether several rows may have a unique key until it is checked.
+    pub fn is_shared(&self) -> bool {
+        self.unique && self.deferral.is_deferrable()
+    }
+
+    /// The key of a row's entry beside that of the row which has the unique key `own`.
+    pub fn beside(own: &[u8], row_suffix: &[u8]) -> Vec<u8> {
+        let mut key = Self::all_beside(own);
+        key.extend_from_slice(row_suffix);
+        key
+    }
+
+    /// What the keys of all entries beside a unique key begin with.
+    pub fn all_beside(own: &[u8]) -> Vec<u8> {
+        let columns = own.strip_suffix(&[OWN]).unwrap_or(own);
+        [columns, &[BESIDE]].concat()
+    }
+
+    /// An entry's key as far as its first parts.
+    pub fn first_parts<'k>(&self, key: &'k [u8], parts: usize) -> Result<&'k [u8]> {
+        let mut reader = KeyReader::new(&key[self.prefix.len()..]);
+        for part in &self.parts[..parts] {
+            reader.skip(part.kind, part.order)?;
+        }
+        Ok(&key[..key.len() - reader.rest().len()])
+    }
+
+    /// The key form of each part of an entry's key.
+    pub(super) fn values<'k>(&self, key: &'k [u8]) -> Result<Vec<(&IndexPart, KeyDatum<'k>)>> {
+        let mut reader = KeyReader::new(&key[self.prefix.len()..]);
+        self.parts.iter().map(|part| Ok((part, reader.read(part.kind, part.order)?))).collect()
+    }
+
+    /// The columns' part of the row key that an entry points at.
+    pub fn row_suffix<'e>(&self, key: &'e [u8], value: &'e [u8]) -> Result<&'e [u8]> {
+        if !value.is_empty() {
+            return Ok(value);
+        }
+        let mut reader = KeyReader::new(&key[self.prefix.len()..]);
+        for part in &self.parts {
+            reader.skip(part.kind, part.order)?;
+        }
+        let rest = reader.rest();
+        Ok(if self.is_shared() { rest.strip_prefix(&[BESIDE]).unwrap_or(rest) } else { rest })
+    }
+}
+
+/// Where the values of an index column come from, and their type.
+pub(super) fn source_of(
+    column: &IndexColumn,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<(IndexSource, TypeRef)> {
+    Ok(match &column.expr {
+        Some(text) => {
+            let expr = IndexExpr::new(text, None, table, catalog)?;
+            let ty = expr.bound.ty;
+            (IndexSource::Expression(Box::new(expr)), ty)
+        }
+        None => {
+            let at = position(column.column);
+            (IndexSource::Column(at), catalog.base_type(table.columns[at].ty))
+        }
+    })
+}
+
+fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<IndexPart> {
+    let (source, ty) = source_of(column, table, catalog)?;
+    let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_form(ty.oid))?;
+    let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
+    let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
+    Ok(IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls } })
+}

@@ -1,0 +1,232 @@
+//! Operator classes: the terms of a value, and the terms that an operator asks for.
+
+use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
+use super::{Search, json, words};
+use crate::catalog::CatalogSnapshot;
+use crate::catalog::keys::{element_of, has_key, plain_kind_of};
+use crate::kernels::args::{array, bytes, text};
+use crate::kernels::trigram;
+use crate::table::push_value;
+use crate::types::textsearch::{Vector, query};
+use crate::types::{Datum, TypeRef, hstore, jsonb};
+use crate::{Oid, Result, SqlError};
+
+/// The classes that are not the default one of their type.
+const JSONB_PATH_OPS: Oid = Oid(10_091);
+const GIN_TRGM_OPS: Oid = Oid(15_854);
+const GIN_INT_OPS: Oid = Oid(16_008);
+
+/// Terms of an operand that are worth looking up.
+const MOST_ASKED: usize = 4096;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// `jsonb_ops`.
+    Document,
+    /// `jsonb_path_ops`.
+    Paths,
+    /// Of an array, with the type of its elements.
+    Elements(Oid),
+    Lexemes,
+    Trigrams,
+    /// `hstore`: its keys, and each with its value.
+    Pairs,
+    /// Of `btree_gin`: the value itself, which has this type.
+    Whole(Oid),
+}
+
+/// What is asked of an indexed value, with an operand.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operator {
+    Contains,
+    IsWithin,
+    Overlaps,
+    Equals,
+    HasKey,
+    HasAnyKey,
+    HasAllKeys,
+    Matches,
+    Like,
+    /// With the setting that says how alike.
+    Alike(&'static str),
+}
+
+/// Which argument of a function the indexed value is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    Left,
+    Right,
+}
+
+impl Class {
+    /// By the operator class of an index column and its type, which may have changed since. `None`: it has no terms.
+    pub(super) fn of(class: Oid, ty: Oid, catalog: &CatalogSnapshot) -> Option<Class> {
+        match (class, ty) {
+            (Oid::NONE, Oid::JSONB) => Some(Class::Document),
+            (JSONB_PATH_OPS, Oid::JSONB) => Some(Class::Paths),
+            (Oid::NONE, Oid::TSVECTOR) => Some(Class::Lexemes),
+            (Oid::NONE, Oid::HSTORE) => Some(Class::Pairs),
+            (GIN_TRGM_OPS, Oid::TEXT | Oid::VARCHAR) => Some(Class::Trigrams),
+            (Oid::NONE, _) if plain_kind_of(ty, catalog).is_some() => Some(Class::Whole(ty)),
+            (Oid::NONE | GIN_INT_OPS, _) => {
+                let element = catalog.base_type(TypeRef::of(element_of(ty, catalog)?)).oid;
+                has_key(element, catalog).then_some(Class::Elements(element))
+            }
+            _ => None,
+        }
+    }
+
+    /// What a function asks, by its internal name; `None`: the terms of this class cannot answer it.
+    pub fn operator(self, function: &str, side: Side) -> Option<Operator> {
+        use Class::{Document, Elements, Lexemes, Pairs, Paths, Trigrams};
+        use Side::{Left, Right};
+        Some(match (self, function, side) {
+            (Document | Paths, "jsonb_contains", Left)
+            | (Document | Paths, "jsonb_contained", Right)
+            | (Pairs, "hstore_contains", Left)
+            | (Pairs, "hstore_contained", Right)
+            | (Elements(_), "arraycontains" | "_int_contains", Left)
+            | (Elements(_), "arraycontained" | "_int_contained", Right) => Operator::Contains,
+            (Elements(_), "arraycontained" | "_int_contained", Left)
+            | (Elements(_), "arraycontains" | "_int_contains", Right) => Operator::IsWithin,
+            (Elements(_), "arrayoverlap" | "_int_overlap", _) => Operator::Overlaps,
+            (Elements(_), "array_eq", _) => Operator::Equals,
+            (Document, "jsonb_exists", Left) | (Pairs, "hstore_exists", Left) => Operator::HasKey,
+            (Document, "jsonb_exists_any", Left) | (Pairs, "hstore_exists_any", Left) => Operator::HasAnyKey,
+            (Document, "jsonb_exists_all", Left) | (Pairs, "hstore_exists_all", Left) => Operator::HasAllKeys,
+            (Lexemes, "ts_match_vq", Left) | (Lexemes, "ts_match_qv", Right) => Operator::Matches,
+            (Trigrams, "textlike" | "texticlike", Left) => Operator::Like,
+            (Trigrams, "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
+            (Trigrams, "word_similarity_op", Right) | (Trigrams, "word_similarity_commutator_op", Left) => {
+                Operator::Alike(trigram::WORD)
+            }
+            (Trigrams, "strict_word_similarity_op", Right)
+            | (Trigrams, "strict_word_similarity_commutator_op", Left) => Operator::Alike(trigram::STRICT),
+            _ => return None,
+        })
+    }
+
+    /// A null has none: no operator is true of it.
+    pub(super) fn add_terms(self, value: &Datum, terms: &mut Terms) -> Result<()> {
+        if value.is_null() {
+            return Ok(());
+        }
+        match self {
+            Class::Document | Class::Paths => {
+                let document = jsonb::decode(bytes(value)?);
+                json::scalars(&document, &mut |term| terms.add(term));
+                if self == Class::Document {
+                    json::keys(&document, &mut |term| terms.add(term));
+                }
+            }
+            Class::Elements(element) => {
+                let array = array(value)?;
+                if array.items.is_empty() {
+                    terms.add(Term::new());
+                }
+                for item in array.items.iter().filter(|item| !item.is_null()) {
+                    terms.add(of_value(item, element)?);
+                }
+            }
+            Class::Lexemes => Vector::of(value)?.0.iter().for_each(|it| terms.add(of_lexeme(&it.word))),
+            Class::Trigrams => {
+                trigram::different(text(value)?).iter().for_each(|it| terms.add(Term::from_slice(it)));
+            }
+            Class::Pairs => {
+                for pair in hstore::pairs(value) {
+                    terms.add(of_key(pair.0));
+                    terms.add(of_pair(pair));
+                }
+            }
+            Class::Whole(ty) => terms.add(of_value(value, ty)?),
+        }
+        Ok(())
+    }
+
+    /// The terms that a column has where an operator is true. `threshold`: the value of a setting of `Operator::Alike`.
+    pub fn search(
+        self,
+        column: u8,
+        operator: Operator,
+        operand: &Datum,
+        threshold: &dyn Fn(&str) -> f64,
+    ) -> Result<Search> {
+        if operand.is_null() {
+            return Ok(Search::nothing());
+        }
+        let mut terms = Terms::at_most(MOST_ASKED);
+        match (operator, self) {
+            (Operator::Matches, _) => {
+                let query = query::of(operand)?;
+                return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));
+            }
+            (Operator::Like, _) => return Ok(words::like(column, text(operand)?)),
+            (Operator::Alike(setting), _) => {
+                return Ok(words::alike(column, text(operand)?, threshold(setting)));
+            }
+            (Operator::HasKey, _) => terms.add(of_key(text(operand)?)),
+            (Operator::HasAnyKey | Operator::HasAllKeys, _) => {
+                for key in array(operand)?.items.iter().filter(|key| !key.is_null()) {
+                    terms.add(of_key(text(key)?));
+                }
+            }
+            (Operator::Contains, Class::Document | Class::Paths) => {
+                self.add_contained(operand, &mut terms)?
+            }
+            (Operator::Contains, Class::Pairs) => {
+                hstore::pairs(operand).into_iter().for_each(|pair| terms.add(of_pair(pair)));
+            }
+            (Operator::Contains | Operator::Overlaps, Class::Elements(_)) => {
+                // The term of the empty array says nothing of what contains it.
+                if !array(operand)?.items.is_empty() {
+                    self.add_terms(operand, &mut terms)?;
+                }
+            }
+            (Operator::IsWithin, Class::Elements(_)) => {
+                terms.add(Term::new());
+                self.add_terms(operand, &mut terms)?;
+            }
+            (Operator::Equals, _) => self.add_terms(operand, &mut terms)?,
+            _ => return Err(SqlError::internal("an operator of another class")),
+        }
+        let Some(terms) = terms.finish() else { return Ok(Search::Everything) };
+        let terms = terms.into_iter().map(|term| Search::Term(column, term));
+        Ok(match operator {
+            Operator::HasAnyKey | Operator::Overlaps | Operator::IsWithin => Search::any(terms),
+            _ => Search::all(terms),
+        })
+    }
+
+    /// Terms of the documents that contain one. Its keys are far more common than its scalars: they serve without those.
+    fn add_contained(self, operand: &Datum, terms: &mut Terms) -> Result<()> {
+        let (document, mut has_scalars) = (jsonb::decode(bytes(operand)?), false);
+        json::scalars(&document, &mut |term| {
+            has_scalars = true;
+            terms.add(term);
+        });
+        if !has_scalars && self == Class::Document {
+            json::keys(&document, &mut |term| terms.add(term));
+        }
+        Ok(())
+    }
+}
+
+/// Equal values have one term, also integers of different sizes.
+fn of_value(value: &Datum, ty: Oid) -> Result<Term> {
+    let hashed = |bytes: &[u8]| Hashed::EMPTY.and(Tag::Value, bytes).term();
+    Ok(match value {
+        Datum::Int2(number) => hashed(&i64::from(*number).to_be_bytes()),
+        Datum::Int4(number) => hashed(&i64::from(*number).to_be_bytes()),
+        Datum::Int8(number) => hashed(&number.to_be_bytes()),
+        value => {
+            let mut key = vec![];
+            push_value(value, ty, &mut key)?;
+            hashed(&key)
+        }
+    })
+}
+
+fn of_pair((key, value): hstore::Pair<&str>) -> Term {
+    let key = Hashed::EMPTY.and(Tag::Member, key.as_bytes());
+    value.map_or(key.and(Tag::Null, &[]), |value| key.and(Tag::Text, value.as_bytes())).term()
+}

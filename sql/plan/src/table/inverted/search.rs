@@ -1,0 +1,44 @@
+//! Conditions over the terms of a row. One holds for every row that its operator is true of, and may hold for others.
+
+use super::term::Term;
+
+/// Parts of a conjunction that are looked up. Further ones would hardly leave fewer candidates.
+const MOST_OF_ALL: usize = 32;
+
+#[derive(Debug)]
+pub enum Search {
+    /// Terms tell nothing: any row may fit.
+    Everything,
+    /// The row has this term in a column of the index.
+    Term(u8, Term),
+    /// It has one that begins so.
+    Prefix(u8, Term),
+    /// So many of these hold, one at least. None of them is `Everything`.
+    AtLeast(usize, Vec<Search>),
+}
+
+impl Search {
+    pub(crate) fn at_least(count: usize, mut parts: Vec<Search>) -> Search {
+        let before = parts.len();
+        parts.retain(|part| !matches!(part, Search::Everything));
+        match count.saturating_sub(before - parts.len()) {
+            0 => Search::Everything,
+            1 if parts.len() == 1 => parts.remove(0),
+            count => Search::AtLeast(count, parts),
+        }
+    }
+
+    pub fn all(parts: impl IntoIterator<Item = Search>) -> Search {
+        let telling = parts.into_iter().filter(|part| !matches!(part, Search::Everything));
+        let parts: Vec<Search> = telling.take(MOST_OF_ALL).collect();
+        Search::at_least(parts.len(), parts)
+    }
+
+    pub fn any(parts: impl IntoIterator<Item = Search>) -> Search {
+        Search::at_least(1, parts.into_iter().collect())
+    }
+
+    pub(super) fn nothing() -> Search {
+        Search::AtLeast(1, vec![])
+    }
+}

@@ -1,0 +1,28 @@
+//! The system columns of a table's rows.
+//!
+//! | column | shows |
+//! |---|---|
+//! | `ctid` | the hidden row id, cut into a block of 32 bits and a place of 16; it stays when the row changes |
+//! | `xmin` | the transaction that wrote the row's version |
+//! | `xmax`, `cmin`, `cmax` | 0: nobody has deleted a version that is seen, and commands have no numbers |
+//! | `tableoid` | the table |
+
+use super::TableCodec;
+use crate::ir::{CTID, TABLE_OID, XMIN};
+use crate::types::Datum;
+use crate::types::transaction::tid;
+use crate::{Oid, Result, SqlError};
+
+/// The value of a system column, by its number, of the row under `key`. `writer`: see `XMIN`.
+pub fn system_value(codec: &TableCodec, number: i16, key: &[u8], writer: u32) -> Result<Datum> {
+    Ok(match number {
+        TABLE_OID => Datum::Oid(codec.table.oid),
+        XMIN => Datum::Oid(Oid(writer)),
+        CTID if !codec.has_row_id() => {
+            let error = SqlError::not_built("ctid of a table with a primary key");
+            return Err(error.with_hint("Rows are stored under their primary key: use that one."));
+        }
+        CTID => tid(codec.row_id(key)? as u64),
+        _ => Datum::Oid(Oid::NONE),
+    })
+}

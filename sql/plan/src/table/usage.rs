@@ -1,0 +1,75 @@
+//! The counters of a table and its indexes. A codec keeps them, so that its readers and writers need not look for them.
+
+use super::TableCodec;
+use crate::Oid;
+use crate::info::SessionInfo;
+use crate::shared::usage::{RelationCount, RelationKind, RelationUsage};
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub struct TableUsage {
+    pub table: Arc<RelationUsage>,
+    primary_key: Option<Arc<RelationUsage>>,
+    /// In the order of the codec's.
+    indexes: Vec<Arc<RelationUsage>>,
+}
+
+/// What a read counts for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Through {
+    Table,
+    PrimaryKey,
+    /// By position among the table's indexes.
+    Index(usize),
+}
+
+impl TableUsage {
+    fn find(codec: &TableCodec, session: &SessionInfo) -> Option<TableUsage> {
+        let index = |oid| session.relation_usage(oid, RelationKind::Index);
+        Some(TableUsage {
+            table: session.relation_usage(codec.table.oid, RelationKind::Table)?,
+            primary_key: Some(codec.table.primary_key).filter(|key| *key != Oid::NONE).and_then(index),
+            indexes: codec.indexes.iter().map(|own| index(own.oid)).collect::<Option<_>>()?,
+        })
+    }
+
+    fn count(&self, through: Through, count: RelationCount, amount: usize) {
+        let index = match through {
+            Through::Table => None,
+            Through::PrimaryKey => self.primary_key.as_ref(),
+            Through::Index(at) => self.indexes.get(at),
+        };
+        index.unwrap_or(&self.table).add(count, amount as u64);
+    }
+}
+
+impl TableCodec {
+    /// `None`: the session counts nothing.
+    pub fn usage(&self, session: &SessionInfo) -> Option<&TableUsage> {
+        if !session.tracking.counts {
+            return None;
+        }
+        self.usage.get().or_else(|| {
+            let found = TableUsage::find(self, session)?;
+            Some(self.usage.get_or_init(|| found))
+        })
+    }
+
+    /// Counts the begin of a read. `None`: its rows are not to be counted.
+    pub fn count_scan(&self, session: &SessionInfo, through: Through) -> Option<Through> {
+        self.usage(session)?.count(through, RelationCount::Scans, 1);
+        Some(through)
+    }
+
+    /// Counts rows of a read that `count_scan` has counted.
+    pub fn count_rows(&self, through: Option<Through>, rows: usize) {
+        if let Some((usage, through)) = self.usage.get().zip(through) {
+            usage.count(through, RelationCount::RowsRead, rows);
+        }
+    }
+
+    /// Counts a whole read by one key.
+    pub fn count_lookup(&self, session: &SessionInfo, is_found: bool) {
+        self.count_rows(self.count_scan(session, Through::PrimaryKey), usize::from(is_found));
+    }
+}

@@ -1,0 +1,64 @@
+//! Errors for rows that break a constraint of their table.
+
+use super::TableCodec;
+use crate::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
+use crate::info::SessionInfo;
+use crate::pgcatalog::index_columns;
+use crate::privilege::tell::may_know;
+use crate::{Oid, SqlError, SqlState};
+
+/// 23502 for a column that has nulls already.
+pub fn contains_nulls(table: &TableDescriptor, column: usize) -> SqlError {
+    let name = &table.columns[column].name;
+    let message = format!("column \"{name}\" of relation \"{}\" contains null values", table.name);
+    SqlError::new(SqlState::NOT_NULL_VIOLATION, message).with_column(name.clone())
+}
+
+/// 23514 for rows that are there and do not meet a check.
+pub fn check_violated(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+    check: &CheckConstraint,
+) -> SqlError {
+    let name = &check.name;
+    let message =
+        format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", table.name);
+    SqlError::new(SqlState::CHECK_VIOLATION, message)
+        .with_table(schema_name(catalog, table.schema), table.name.clone())
+        .with_constraint(name.clone())
+}
+
+/// 23505 as PostgreSQL words it while an index is built.
+pub fn could_not_create(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> SqlError {
+    let name = catalog.index(index).map_or_else(String::new, |i| i.name.clone());
+    let error =
+        SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
+            .with_constraint(name);
+    match duplicate_key_of(catalog, index, key) {
+        Some(values) => error.with_detail(format!("Key {values} is duplicated.")),
+        None => error,
+    }
+}
+
+/// 23505 for a key of the index `index`, with PostgreSQL's detail if `role` may know the key. `None`: no such index.
+pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8]) -> Option<SqlError> {
+    let descriptor = catalog.index(index)?;
+    let table = catalog.table(descriptor.table)?;
+    let message = format!("duplicate key value violates unique constraint \"{}\"", descriptor.name);
+    let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
+        .with_table(schema_name(catalog, table.schema), table.name.clone())
+        .with_constraint(descriptor.name.clone());
+    if !may_know(catalog, role, table, descriptor.columns.iter().map(|column| column.column)) {
+        return Some(error);
+    }
+    let values = duplicate_key_of(catalog, index, key)?;
+    Some(error.with_detail(format!("Key {values} already exists.")))
+}
+
+/// `(a, b)=(1, x)`: the columns and values of an index key, for error details.
+pub(crate) fn duplicate_key_of(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> Option<String> {
+    let table = catalog.table(catalog.index(index)?.table)?;
+    let values = TableCodec::of(catalog, table.oid).ok()?.values_of_key(index, key, catalog).ok()?;
+    let session = SessionInfo { search_path: [table.schema, Oid::PUBLIC].into(), ..SessionInfo::neutral() };
+    Some(format!("({})=({values})", index_columns(catalog, &session, index)))
+}

@@ -1,0 +1,307 @@
+//! What a saga does next, decided from its shape and its log alone.
+//!
+//! ```text
+//! RUNNING ──────── all steps done ────────> COMPLETED
+//!    │ a step fails, or the deadline passes, before the pivot
+//!    v
+//! COMPENSATING ─── all undone, last first ─> COMPENSATED
+//! ```
+//! From the pivot on a saga only goes forward. Either way may end in STUCK, when a step has failed as often as it may:
+//! a person then lets it try again, passes over the step or turns the saga round.
+//!
+//! Steps of one stage run side by side, stages one after the other. An attempt at a step in SQL happens as a whole or not
+//! at all. One at a call of another system may have happened although nobody heard of it: such a step is undone too.
+
+use std::ops::Range;
+use std::time::Duration;
+
+/// Microseconds since 2000-01-01 UTC.
+pub type Moment = i64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Direction {
+    Forward,
+    Back,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    Running,
+    Compensating,
+    Completed,
+    Compensated,
+    /// On its way in that direction.
+    Stuck(Direction),
+}
+
+impl State {
+    /// Whether nothing will ever happen to the saga again.
+    pub fn is_final(self) -> bool {
+        matches!(self, State::Completed | State::Compensated)
+    }
+}
+
+/// Where the effect of a step is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// In this database: it commits together with the log.
+    Sql,
+    /// In another system.
+    Call,
+}
+
+/// How often a step is tried, and the pauses in between, which double.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retry {
+    pub most: u32,
+    pub first_pause: Duration,
+    pub longest_pause: Duration,
+}
+
+impl Retry {
+    fn pause(&self, attempts: u32) -> Duration {
+        let doubled = self.first_pause.saturating_mul(1 << attempts.saturating_sub(1).min(20));
+        doubled.min(self.longest_pause)
+    }
+}
+
+/// A step, as far as it matters here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StepShape {
+    /// Steps of one stage stand next to each other.
+    pub stage: usize,
+    pub kind: Kind,
+    /// What undoes it; `None`: there is nothing to undo.
+    pub undo: Option<Kind>,
+    pub is_pivot: bool,
+    /// While the saga can still turn round, and after that.
+    pub retry: Retry,
+    pub must_retry: Retry,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shape(pub Vec<StepShape>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Task {
+    pub step: usize,
+    pub direction: Direction,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Phase {
+    /// A call has begun, and nobody has written down how it ended.
+    Calling,
+    /// To be tried, again or for the first time.
+    #[default]
+    Waiting,
+    Done,
+    /// It is not tried any more.
+    Failed,
+    /// A person has said that it counts as done.
+    Skipped,
+}
+
+/// What the log says of one step in one direction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Entry {
+    pub phase: Phase,
+    /// Attempts that have begun.
+    pub attempts: u32,
+    /// One of them may have had an effect that nobody heard of.
+    pub is_uncertain: bool,
+    /// Not to be tried before.
+    pub due: Moment,
+}
+
+impl Entry {
+    fn is_over(&self) -> bool {
+        matches!(self.phase, Phase::Done | Phase::Skipped)
+    }
+
+    fn may_have_happened(&self) -> bool {
+        self.is_over() || self.phase == Phase::Calling || self.is_uncertain
+    }
+
+    /// A call begins. One that had begun before and has no end counts as uncertain from now on.
+    pub fn begun(self) -> Entry {
+        let is_uncertain = self.is_uncertain || self.phase == Phase::Calling;
+        Entry { phase: Phase::Calling, attempts: self.attempts + 1, is_uncertain, ..self }
+    }
+
+    pub fn done(self) -> Entry {
+        Entry { phase: Phase::Done, ..self }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Log {
+    pub state: State,
+    /// When it is too late to go on before the pivot.
+    pub deadline: Option<Moment>,
+    forward: Vec<Option<Entry>>,
+    back: Vec<Option<Entry>>,
+}
+
+impl Log {
+    pub fn new(steps: usize, state: State, deadline: Option<Moment>) -> Log {
+        Log { state, deadline, forward: vec![None; steps], back: vec![None; steps] }
+    }
+
+    pub fn entry(&self, task: Task) -> Option<Entry> {
+        let entries = if task.direction == Direction::Forward { &self.forward } else { &self.back };
+        entries.get(task.step).copied().flatten()
+    }
+
+    pub fn put(&mut self, task: Task, entry: Entry) {
+        let entries = if task.direction == Direction::Forward { &mut self.forward } else { &mut self.back };
+        if let Some(place) = entries.get_mut(task.step) {
+            *place = Some(entry);
+        }
+    }
+}
+
+/// Why an attempt did not succeed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    pub message: String,
+    /// Trying again would not change it: a violated constraint, a refusal.
+    pub is_final: bool,
+    /// It may have had its effect all the same.
+    pub is_uncertain: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// These, side by side.
+    Run(Vec<Task>),
+    /// Nothing before this moment.
+    Wait(Moment),
+    Become(State),
+    /// Nothing, unless a person says otherwise.
+    Nothing,
+}
+
+impl Shape {
+    pub fn next(&self, log: &Log, now: Moment) -> Next {
+        match log.state {
+            State::Running => self.next_forward(log, now),
+            State::Compensating => self.next_back(log, now),
+            State::Completed | State::Compensated | State::Stuck(_) => Next::Nothing,
+        }
+    }
+
+    /// Whether a task is work in this database or elsewhere.
+    pub fn kind(&self, task: Task) -> Kind {
+        let step = self.0[task.step];
+        match task.direction {
+            Direction::Forward => step.kind,
+            Direction::Back => step.undo.unwrap_or(Kind::Sql),
+        }
+    }
+
+    fn next_forward(&self, log: &Log, now: Moment) -> Next {
+        let can_turn = self.can_turn(log);
+        for stage in self.stages() {
+            let open = open(log, stage, Direction::Forward);
+            if open.is_empty() {
+                continue;
+            }
+            let has_failed = open.iter().any(|(_, entry)| entry.phase == Phase::Failed);
+            let is_late = log.deadline.is_some_and(|deadline| now >= deadline);
+            return match can_turn {
+                true if has_failed || is_late => Next::Become(State::Compensating),
+                false if has_failed => Next::Become(State::Stuck(Direction::Forward)),
+                _ => match due(&open, now) {
+                    Next::Wait(until) if can_turn => {
+                        Next::Wait(log.deadline.map_or(until, |deadline| until.min(deadline)))
+                    }
+                    next => next,
+                },
+            };
+        }
+        Next::Become(State::Completed)
+    }
+
+    fn next_back(&self, log: &Log, now: Moment) -> Next {
+        for stage in self.stages().into_iter().rev() {
+            let mut open = open(log, stage, Direction::Back);
+            open.retain(|(task, _)| {
+                let forward = log.entry(Task { direction: Direction::Forward, ..*task });
+                self.0[task.step].undo.is_some() && forward.is_some_and(|entry| entry.may_have_happened())
+            });
+            if open.iter().any(|(_, entry)| entry.phase == Phase::Failed) {
+                return Next::Become(State::Stuck(Direction::Back));
+            }
+            if !open.is_empty() {
+                return due(&open, now);
+            }
+        }
+        Next::Become(State::Compensated)
+    }
+
+    /// Whether everything that has happened can be taken back: the pivot has not, or it is unknown and has an undo.
+    pub fn can_turn(&self, log: &Log) -> bool {
+        let Some(pivot) = self.0.iter().position(|step| step.is_pivot) else { return true };
+        let entry = log.entry(Task { step: pivot, direction: Direction::Forward });
+        entry.is_none_or(|entry| {
+            !entry.is_over() && (!entry.may_have_happened() || self.0[pivot].undo.is_some())
+        })
+    }
+
+    /// The log's entry of a task whose attempt, the newest of `begun`, has failed.
+    pub fn failed(&self, log: &Log, task: Task, begun: Entry, why: &Failure, now: Moment) -> Entry {
+        let step = &self.0[task.step];
+        let may_give_up = task.direction == Direction::Forward && self.can_turn(log);
+        let retry = if may_give_up { step.retry } else { step.must_retry };
+        // A pivot that may have happened and is refused now: only a person can find out.
+        let is_doubtful = step.is_pivot && task.direction == Direction::Forward;
+        let gives_up = begun.attempts >= retry.most || (why.is_final && (may_give_up || is_doubtful));
+        let pause = i64::try_from(retry.pause(begun.attempts).as_micros()).unwrap_or(i64::MAX);
+        Entry {
+            phase: if gives_up { Phase::Failed } else { Phase::Waiting },
+            is_uncertain: begun.is_uncertain || why.is_uncertain,
+            due: now.saturating_add(pause),
+            ..begun
+        }
+    }
+
+    /// The state that the saga gets when nothing but this task is left of its way.
+    pub fn after(&self, log: &Log, task: Task, now: Moment) -> Option<State> {
+        let mut then = log.clone();
+        then.put(task, log.entry(task).unwrap_or_default().done());
+        match self.next(&then, now) {
+            Next::Become(state) if state.is_final() => Some(state),
+            _ => None,
+        }
+    }
+
+    fn stages(&self) -> Vec<Range<usize>> {
+        let mut stages: Vec<Range<usize>> = vec![];
+        for (at, step) in self.0.iter().enumerate() {
+            match stages.last_mut().filter(|last| self.0[last.start].stage == step.stage) {
+                Some(last) => last.end = at + 1,
+                None => stages.push(at..at + 1),
+            }
+        }
+        stages
+    }
+}
+
+/// The tasks of a stage that are not over.
+fn open(log: &Log, stage: Range<usize>, direction: Direction) -> Vec<(Task, Entry)> {
+    let entry = |step| {
+        let task = Task { step, direction };
+        (task, log.entry(task).unwrap_or_default())
+    };
+    stage.map(entry).filter(|(_, entry)| !entry.is_over()).collect()
+}
+
+fn due(open: &[(Task, Entry)], now: Moment) -> Next {
+    let is_due = |entry: &Entry| entry.phase == Phase::Calling || entry.due <= now;
+    let due: Vec<Task> = open.iter().filter(|(_, entry)| is_due(entry)).map(|(task, _)| *task).collect();
+    if !due.is_empty() {
+        return Next::Run(due);
+    }
+    Next::Wait(open.iter().map(|(_, entry)| entry.due).min().unwrap_or(now))
+}
