@@ -180,20 +180,20 @@ test-sql:
 	$(WITH) -- $(REL)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
 
 test-smoke:
-	$(REL)/crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
-	$(REL)/powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
-	$(REL)/bad-input --binary $(PHANTOMDB)
-	$(WITH) -- $(REL)/protocol-diff --expected bench/protocol/expected
-	$(REL)/histories --binary $(PHANTOMDB) --kills 1
-	$(REL)/tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
-	$(REL)/online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
-	$(REL)/backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
-	$(REL)/columnar-diff --binary $(PHANTOMDB) --queries 450 --starts 3 --seed 1
+	$(REL)/system-tests crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
+	$(REL)/system-tests powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
+	$(REL)/system-tests bad-input --binary $(PHANTOMDB)
+	$(WITH) -- $(REL)/system-tests protocol-diff --expected tests/protocol/expected
+	$(REL)/system-tests histories --binary $(PHANTOMDB) --kills 1
+	$(REL)/bench tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
+	$(REL)/system-tests online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
+	$(REL)/system-tests backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
+	$(REL)/system-tests columnar-diff --binary $(PHANTOMDB) --queries 450 --starts 3 --seed 1
 
 test-cluster:
-	$(REL)/failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
-	$(REL)/failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
-	$(REL)/histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
+	$(REL)/system-tests failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
+	$(REL)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
+	$(REL)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
 	$(WITH) --nodes 3 --through follower -- $(REL)/sqllogic sqllogic/suites
 
 test-clients:
@@ -217,8 +217,8 @@ endif
 
 test-diff:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
-	$(REL)/sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
-	$(REL)/sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
+	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
+	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 else
 	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
 endif
@@ -234,90 +234,90 @@ test-package: package
 bench: bench-pgbench bench-tpch
 
 bench-pgbench: build
-	$(REL)/bench --binary $(PHANTOMDB) $(BENCH_ARGS)
+	$(REL)/bench pgbench --binary $(PHANTOMDB) $(BENCH_ARGS)
 
 bench-tpch: build
-	$(REL)/tpch --binary $(PHANTOMDB) $(TPCH_ARGS)
+	$(REL)/bench tpch --binary $(PHANTOMDB) $(TPCH_ARGS)
 
 bench-tpcc: build
-	$(REL)/tpcc --binary $(PHANTOMDB) $(TPCC_ARGS)
+	$(REL)/bench tpcc --binary $(PHANTOMDB) $(TPCC_ARGS)
 
 bench-events: build
-	$(REL)/analytics events --binary $(PHANTOMDB) $(EVENT_ARGS)
+	$(REL)/bench events --binary $(PHANTOMDB) $(EVENT_ARGS)
 
 bench-mixed: build
-	$(REL)/analytics mixed --binary $(PHANTOMDB) $(MIXED_ARGS)
+	$(REL)/bench mixed --binary $(PHANTOMDB) $(MIXED_ARGS)
 
 bench-documents: build
-	$(REL)/analytics documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
+	$(REL)/bench documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
 
 columnar-diff: build
-	$(REL)/columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
+	$(REL)/system-tests columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
 
 sql-diff: build
-	$(REL)/sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
+	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
 
 dump-diff: build
 	$(DEFINITIONS) --expressions 10000 sqllogic/suites
 
 nested-diff: build
-	$(REL)/sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
+	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
 
 bench-cliffs: build
-	$(REL)/cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)
+	$(REL)/bench cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)
 
 crash-loop: build
-	$(REL)/crash-loop --binary $(PHANTOMDB) --rounds $(ROUNDS) --cancels $(CANCELS)
+	$(REL)/system-tests crash-loop --binary $(PHANTOMDB) --rounds $(ROUNDS) --cancels $(CANCELS)
 
 powercut: build
-	$(REL)/powercut --binary $(PHANTOMDB) --cuts $(CUTS) --negative-control
+	$(REL)/system-tests powercut --binary $(PHANTOMDB) --cuts $(CUTS) --negative-control
 
 histories: build
-	$(REL)/histories --binary $(PHANTOMDB) $(HISTORY_ARGS)
+	$(REL)/system-tests histories --binary $(PHANTOMDB) $(HISTORY_ARGS)
 
 failover: build
-	$(REL)/failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
+	$(REL)/system-tests failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
 
 partitions: build
-	$(REL)/histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
+	$(REL)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
 
 cluster-speed: build
-	$(REL)/cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
+	$(REL)/bench cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
 
 backups: build
 	@scripts/setup.sh backups
-	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/phantomdb/minio/bin" $(REL)/backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
+	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/phantomdb/minio/bin" $(REL)/system-tests backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
 
 restore-cases: setup
 	RESTORES=$(RESTORE_CASES) RUST_MIN_STACK=33554432 RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh \
 	  $(call RUN_CARGO,test) --test server -- --nocapture random_restores
 
 bad-input: build
-	$(REL)/bad-input --binary $(PHANTOMDB)
+	$(REL)/system-tests bad-input --binary $(PHANTOMDB)
 
 large-txn: build
-	$(REL)/large-txn --binary $(PHANTOMDB)
+	$(REL)/system-tests large-txn --binary $(PHANTOMDB)
 
 online-ddl: build
-	$(REL)/online-ddl --binary $(PHANTOMDB)
+	$(REL)/system-tests online-ddl --binary $(PHANTOMDB)
 
 ddl-speed: build
-	$(REL)/ddl-speed --binary $(PHANTOMDB)
+	$(REL)/bench ddl-speed --binary $(PHANTOMDB)
 
 partition-speed: build
-	$(REL)/partitions --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
+	$(REL)/bench partition-speed --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
 
 regression-page:
 	page=$$(python3 scripts/regression.py $(RESULTS)) && printf '%s\n' "$$page" > docs/regression.md
 
 catalog-speed: build
-	$(REL)/catalog-speed --binary $(PHANTOMDB)
+	$(REL)/bench catalog-speed --binary $(PHANTOMDB)
 
 sagas: build
-	$(REL)/sagas --binary $(PHANTOMDB) --sagas $(SAGAS)
+	$(REL)/system-tests sagas --binary $(PHANTOMDB) --sagas $(SAGAS)
 
 query-memory: build
-	$(REL)/query-memory --binary $(PHANTOMDB)
+	$(REL)/system-tests query-memory --binary $(PHANTOMDB)
 
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
@@ -344,4 +344,4 @@ kernel-diff: build
 	$(WITH) -- $(REL)/kernel-diff --postgres $(POSTGRES) --inputs $(INPUTS) --accepted sqllogic/kernels/accepted.txt
 
 protocol-diff: build
-	$(WITH) -- $(REL)/protocol-diff --postgres
+	$(WITH) -- $(REL)/system-tests protocol-diff --postgres

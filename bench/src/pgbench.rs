@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use clap::ValueEnum;
+use launcher::wire::Target;
 use serde::Serialize;
-use sqllogic::wire::Target;
 
 /// A built-in script of pgbench.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
@@ -80,7 +80,7 @@ pub fn run(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Result<
 }
 
 /// The command line of one cell.
-pub(crate) fn command(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Command {
+pub fn command(program: &Path, target: &Target, cell: Cell, seconds: u32) -> Command {
     let mut command = connect(program, target);
     let threads = cell.clients.min(2);
     command.args(["-n", "-b", &name(cell.script), "-M", &name(cell.protocol)]);

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use sqllogic::wire::{Target, Wire, WireError};
+use launcher::wire::{Target, Wire, WireError};
 
 /// Takes the oldest job that nobody else has.
 pub const TAKE: &str =

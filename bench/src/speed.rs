@@ -3,7 +3,7 @@
 //! - [`pairs`] compares one node with an earlier build, three nodes with PostgreSQL and its standbys, and a follower's
 //!   address with the leader's.
 //! - [`analytics`] compares the leader with and without TPC-H on its followers; [`cores`] keeps them apart for that.
-//! - [`Sizes`] is what all of them share. `src/bin/cluster-speed.rs` is the command.
+//! - [`Sizes`] is what all of them share. `src/commands/cluster_speed.rs` is the command.
 
 pub mod analytics;
 pub mod cores;
@@ -11,7 +11,7 @@ pub mod pairs;
 
 use std::path::PathBuf;
 
-use sqllogic::wire::Target;
+use launcher::wire::Target;
 
 use crate::pgbench::{self, Cell, Protocol, Script};
 

@@ -4,7 +4,7 @@
 //! - [`new_order`], [`payment`], [`order_status`], [`delivery`] and [`stock_level`] are the transactions, each with its
 //!   statements, its input and its steps. [`terminal`] sends them in the standard mix and tries again when it is told to.
 //! - [`tally`] adds up what terminals saw. [`consistency`] is what must hold at the end.
-//! - `src/bin/tpcc.rs` compares servers.
+//! - `src/commands/tpcc.rs` compares servers.
 //!
 //! Numbers of clauses are those of the specification, revision 5.11. What differs from it: no think time, no pause
 //! between transactions, and deliveries are done at once, not queued; so figures compare servers on one machine and are
@@ -22,7 +22,7 @@ pub mod stock_level;
 pub mod tally;
 pub mod terminal;
 
-use sqllogic::wire::Target;
+use launcher::wire::Target;
 use tokio_postgres::{Client, NoTls};
 
 /// Districts of each warehouse.

@@ -2,7 +2,7 @@
 //!
 //! - [`data`] makes the files and loads the servers. [`peer`] is an engine that answers queries.
 //! - [`compare`] tells whether two answers are the same. [`table`] prints times and ratios.
-//! - `src/bin/tpch.rs` puts them together in a [`crate::analytics::contest`]. Queries and tables stand in `bench/tpch`.
+//! - `src/commands/tpch.rs` puts them together in a [`crate::analytics::contest`]. Queries and tables stand in `bench/tpch`.
 
 pub mod compare;
 pub mod data;

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use sqllogic::wire::{Target, Wire, WireError};
+use launcher::Server;
+use launcher::wire::{Target, Wire, WireError};
 
 use crate::cpu;
-use crate::launch::Server;
 use crate::pgbench::{self, Cell};
 use crate::report::{Row, Run};
 

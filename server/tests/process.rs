@@ -10,7 +10,6 @@ mod cancel;
 mod clients;
 mod cluster;
 mod files;
-mod harness;
 mod installed;
 mod log;
 mod metrics;
@@ -19,3 +18,5 @@ mod reload;
 mod secure;
 mod timeouts;
 mod watching;
+
+use launcher::harness;

@@ -311,7 +311,7 @@ async fn sagas_outlive_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
     far.refused.lock().unwrap().push("broke".to_owned());
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = launcher::free_port().unwrap();
     let (mut process, mut client) = start_process(dir.path(), port, &url).await;
     client
         .batch_execute(

@@ -5,12 +5,11 @@
 //! from its answer (`sqllogic --override`).
 //!
 //! The way of a record: [`suite`] finds the files and gives each a schema of its own, [`runner`] turns a record into
-//! a statement and its answer into text, [`wire`] is a small blocking frontend of PostgreSQL's protocol that shows
-//! what drivers hide (type OIDs, command tags, every field of an error). The rigs of crate `bench` use it too. [`sessions`] runs
+//! a statement and its answer into text, [`launcher::wire`] is a small blocking frontend of PostgreSQL's protocol that shows
+//! what drivers hide (type OIDs, command tags, every field of an error). [`sessions`] runs
 //! scripts of several sessions side by side.
 
 pub mod kernels;
 pub mod runner;
 pub mod sessions;
 pub mod suite;
-pub mod wire;

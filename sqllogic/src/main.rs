@@ -1,20 +1,27 @@
-//! `sqllogic [--url URL] [--options OPTIONS] [--protocol simple|extended|both] [--override] PATH..`
+//! `sqllogic [--url URL | --binary PHANTOMDB [--jobs N]] [--options OPTIONS] [--protocol simple|extended|both] [--override] PATH..`
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use clap::{Parser, ValueEnum};
+use launcher::fresh::{self, ServerOptions};
+use launcher::wire::Target;
 use sqllogic::runner::Protocol;
 use sqllogic::suite::{self, Mode};
-use sqllogic::wire::Target;
 
 /// Runs sqllogictest suites against a server that speaks PostgreSQL's protocol.
 #[derive(Parser)]
 struct Options {
-    /// The server, as postgres://user@host:port/database.
+    /// The server, as postgres://user@host:port/database. With --binary, fresh servers are started instead.
     #[arg(long, env = "DATABASE_URL", default_value = "postgres://postgres@127.0.0.1:5432/postgres")]
     url: Target,
+    #[command(flatten)]
+    server: ServerOptions,
+    /// Runs this many files at a time, each job on its own server. Job K of N always gets every Nth file from the Kth on.
+    #[arg(long, requires = "binary", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: u8,
     /// Settings of the sessions, as in libpq's PGOPTIONS: `-c phantom.executor=relational` runs the suites down that path.
     #[arg(long, allow_hyphen_values = true, default_value = "")]
     options: String,
@@ -48,8 +55,7 @@ impl ProtocolChoice {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn main() -> ExitCode {
-    let mut options = Options::parse();
-    options.url.options = std::mem::take(&mut options.options);
+    let options = Options::parse();
     let files = match collect(&options.paths) {
         Ok(files) => files,
         Err(error) => {
@@ -57,28 +63,66 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let mut failed = 0;
-    let mut records = 0;
     let began = Instant::now();
+    let totals = Totals::default();
+    let errors = run_jobs(&options, &files, &totals);
+    for error in &errors {
+        eprintln!("sqllogic: {error}");
+    }
+    let (records, failed) = (totals.records.into_inner(), totals.failed_files.into_inner());
+    println!("{records} records, {failed} failed files, {:.1} s", began.elapsed().as_secs_f64());
+    if errors.is_empty() && failed == 0 && records > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+#[derive(Default)]
+struct Totals {
+    records: AtomicUsize,
+    failed_files: AtomicUsize,
+}
+
+/// Returns the errors of servers that did not start or did not stop cleanly.
+fn run_jobs(options: &Options, files: &[PathBuf], totals: &Totals) -> Vec<String> {
+    let jobs = usize::from(options.jobs).min(files.len());
+    let run_job = |job: usize| {
+        let files = files.iter().skip(job).step_by(jobs);
+        match options.server.binary {
+            Some(_) => {
+                fresh::run(&options.server, |ready| Ok(run_files(options, &ready.target, files, totals)))
+            }
+            None => Ok(run_files(options, &options.url, files, totals)),
+        }
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..jobs).map(|job| scope.spawn(move || run_job(job))).collect();
+        threads.into_iter().filter_map(|thread| thread.join().expect("a job does not panic").err()).collect()
+    })
+}
+
+/// Returns the job's exit code.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn run_files<'a>(
+    options: &Options,
+    server: &Target,
+    files: impl Iterator<Item = &'a PathBuf>,
+    totals: &Totals,
+) -> u8 {
+    let target = Target { options: options.options.clone(), ..server.clone() };
+    let mode = if options.r#override { Mode::Override } else { Mode::Check };
+    let mut code = 0;
     for file in files {
         for protocol in options.protocol.protocols() {
-            records += suite::records(&file).unwrap_or(0);
-            match run_one(&options, &file, *protocol) {
+            totals.records.fetch_add(suite::records(file).unwrap_or(0), Ordering::Relaxed);
+            match suite::run(&target, *protocol, mode, file) {
                 Ok(()) => println!("ok    {protocol:?} {}", file.display()),
                 Err(error) => {
-                    failed += 1;
+                    code = 1;
+                    totals.failed_files.fetch_add(1, Ordering::Relaxed);
                     println!("FAIL  {protocol:?} {}\n{error}", file.display());
                 }
             }
         }
     }
-    println!("{records} records, {failed} failed files, {:.1} s", began.elapsed().as_secs_f64());
-    if failed == 0 && records > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-fn run_one(options: &Options, file: &Path, protocol: Protocol) -> Result<(), String> {
-    let mode = if options.r#override { Mode::Override } else { Mode::Check };
-    suite::run(&options.url, protocol, mode, file)
+    code
 }
 
 /// The suites of every path; a path that cannot be read or has none is an error.

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use launcher::wire::{Answer, Column, Target, Wire, WireError};
 use sqllogictest::{ColumnType, DB, DBOutput};
-
-use crate::wire::{Answer, Column, Target, Wire, WireError};
 
 /// The longest that one statement of a suite may take.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -31,9 +31,10 @@ pub mod script;
 use std::fs;
 use std::path::Path;
 
+use launcher::wire::Target;
+
 use crate::runner::{Protocol, is_phantomdb};
 use crate::suite::{Mode, fresh_schema, schema_name};
-use crate::wire::Target;
 use client::Scene;
 use script::{Line, Step};
 

@@ -6,11 +6,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use launcher::wire::{Target, Wire, WireError};
 use sqllogictest::{Runner, strict_column_validator};
 
 use crate::runner::{Client, Protocol};
 use crate::sessions;
-use crate::wire::{Target, Wire, WireError};
 
 /// What to do with the answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

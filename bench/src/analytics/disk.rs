@@ -4,10 +4,10 @@ use std::collections::HashSet;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
-use sqllogic::wire::Target;
+use launcher::running::{Running, files_below};
+use launcher::wire::Target;
 
 use super::stage::{connect, number, statement};
-use crate::launch::running::{Running, files_below};
 
 /// A line for the report.
 pub fn compare(node: &Running, postgres: Option<&Target>) -> Result<String, String> {

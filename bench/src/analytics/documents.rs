@@ -5,11 +5,10 @@ use std::fmt::{self, Write};
 use std::path::Path;
 
 use clap::{Args, ValueEnum};
-use sqllogic::wire::{Target, Wire};
+use launcher::wire::{Target, Wire};
 
 use super::generate::{self, Dice};
 use super::stage::{Stage, connect, rows, start_postgres};
-use crate::launch;
 use crate::report::{median, say};
 use crate::tpch::data::{copy, timed};
 use crate::tpch::peer::Rows;
@@ -92,7 +91,7 @@ impl Order {
 pub fn run(options: &Options) -> Result<(), String> {
     let file = options.stage.cache_dir.join(format!("documents-{}.tsv", options.rows));
     generate::file(&file, options.rows, |id, out| Order::of(id, options.rows).write(id, out))?;
-    let place = launch::place("documents", &options.stage.work_dir)?;
+    let place = launcher::place("documents", &options.stage.work_dir)?;
     let node = options.stage.phantomdb(place.path())?;
     let ours = measure(options, "phantomdb", node.target(), &file)?;
     drop(node);

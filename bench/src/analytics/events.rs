@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
-use sqllogic::wire::Target;
+use launcher::running::Running;
+use launcher::wire::Target;
 
 use super::contest::{Contest, choose};
 use super::disk;
 use super::generate::{self, Dice};
 use super::stage::{self, Stage, connect, start_postgres, statement};
-use crate::launch;
-use crate::launch::running::Running;
 use crate::report::say;
 use crate::tpch::compare::Exactness;
 use crate::tpch::data::{Tools, copy, timed};
@@ -87,7 +86,7 @@ pub fn run(options: &Options) -> Result<(), String> {
     let file = stage.cache_dir.join(format!("events-{}.tsv", options.rows));
     let maker = rows::Rows::new(options.rows);
     generate::file(&file, options.rows, |id, out| maker.write(id, out))?;
-    let place = launch::place("events", &stage.work_dir)?;
+    let place = launcher::place("events", &stage.work_dir)?;
 
     // PhantomDB is loaded last, so that its first run comes right after its load.
     let mut peers: Vec<Box<dyn Peer>> = vec![];

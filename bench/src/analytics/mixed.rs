@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use sqllogic::wire::{Target, Wire};
+use launcher::wire::{Target, Wire};
 use tokio::runtime::Runtime;
 
 use super::stage::{Stage, connect, number, rows, start_postgres};
-use crate::histories::Level;
-use crate::launch;
+use crate::isolation::Level;
 use crate::report::{median, say};
 use crate::tpcc::tally::Tally;
 use crate::tpcc::{Scale, consistency, load, terminal, told};
@@ -56,7 +55,7 @@ enum Engine {
 
 pub fn run(options: &Options) -> Result<(), String> {
     let runtime = Runtime::new().map_err(|error| error.to_string())?;
-    let place = launch::place("mixed", &options.stage.work_dir)?;
+    let place = launcher::place("mixed", &options.stage.work_dir)?;
     let node = options.stage.phantomdb(place.path())?;
     measure(options, &runtime, "phantomdb", node.target())?;
     drop(node);

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use sqllogic::wire::{Target, Wire};
+use launcher::Server;
+use launcher::phantomdb::Phantomdb;
+use launcher::postgres::{self, Postgres};
+use launcher::running::Running;
+use launcher::wire::{Target, Wire};
 
-use crate::launch::Server;
-use crate::launch::phantomdb::Phantomdb;
-use crate::launch::postgres::{self, Postgres};
-use crate::launch::running::Running;
 use crate::tpch::peer::Rows;
 
 /// How long a statement that is not measured may take: loading and indexing among them.

@@ -6,12 +6,12 @@
 
 use std::path::Path;
 
-use sqllogic::wire::{Target, Wire};
+use launcher::cluster::{Cluster, FOLLOWER_READS};
+use launcher::wire::{Target, Wire};
 
 use super::pairs::still_leads;
 use super::{Sizes, cores};
 use crate::analytics::stage::{connect, rows};
-use crate::launch::cluster::{Cluster, FOLLOWER_READS};
 use crate::pgbench::{self, Script};
 use crate::report;
 use crate::tpch::compare::{Exactness, difference};

@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use launcher::cluster::Cluster;
+use launcher::phantomdb::Phantomdb;
+use launcher::{LaunchError, Server, postgres};
+
 use super::Sizes;
-use crate::launch::cluster::Cluster;
-use crate::launch::phantomdb::Phantomdb;
-use crate::launch::{LaunchError, Server, postgres};
 use crate::pgbench::Script;
 use crate::report::{self, Row};
 use crate::turns::{Side, alternate, balance_check, statement};

@@ -1,6 +1,6 @@
 //! What must hold whenever nothing runs: clauses 3.3.2.1 to 3.3.2.4, and that no acknowledged order is lost.
 
-use sqllogic::wire::Target;
+use launcher::wire::Target;
 use tokio_postgres::Error;
 
 use super::{DISTRICTS, Scale, connect};

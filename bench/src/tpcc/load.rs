@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::SinkExt;
 use futures::future::try_join_all;
+use launcher::wire::Target;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
-use sqllogic::wire::Target;
 use tokio_postgres::{Client, Error};
 
 use super::random::{LAST_NAME_LOAD, digits, last_name, name, text};

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
+use launcher::wire::Target;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use sqllogic::wire::Target;
 use tokio_postgres::{Client, Error};
 
 use super::delivery::{self, Delivery};
@@ -15,7 +15,7 @@ use super::payment::{self, Payment};
 use super::stock_level::{self, StockLevel};
 use super::tally::{Kind, Tally};
 use super::{Scale, connect, told};
-use crate::histories::Level;
+use crate::isolation::Level;
 
 /// Serialization failure and deadlock: the transaction is to be sent again.
 const TRY_AGAIN: [&str; 2] = ["40001", "40P01"];

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use sqllogic::wire::Target;
+use launcher::wire::Target;
 
 use crate::analytics::stage::statement;
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use launcher::wire::{Target, Wire, WireError};
 use serde::Deserialize;
-use sqllogic::wire::{Target, Wire, WireError};
 
 /// Rows in text form.
 pub type Rows = Vec<Vec<Option<String>>>;

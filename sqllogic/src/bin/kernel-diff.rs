@@ -2,18 +2,19 @@
 //! on generated inputs. `--record FILE` writes PostgreSQL's answers instead; `--recorded FILE` compares against such a
 //! file, without PostgreSQL.
 
-use clap::Parser;
-use sqllogic::kernels::callables::{self, Place};
-use sqllogic::kernels::recording::{self, Record};
-use sqllogic::kernels::replay::{self, Format};
-use sqllogic::kernels::report::Report;
-use sqllogic::kernels::{Callable, Input, Outcome, inputs};
-use sqllogic::wire::{Target, Wire, WireError};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+
+use clap::Parser;
+use launcher::wire::{Target, Wire, WireError};
+use sqllogic::kernels::callables::{self, Place};
+use sqllogic::kernels::recording::{self, Record};
+use sqllogic::kernels::replay::{self, Format};
+use sqllogic::kernels::report::Report;
+use sqllogic::kernels::{Callable, Input, Outcome, inputs};
 
 /// The longest that a batch of inputs may take.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 //! Left out, because their answer is not a value of their arguments: volatile functions, the ones about the server, its
 //! objects and privileges, and the internal ones (types that SQL cannot write).
 
-use crate::wire::{Wire, WireError};
+use launcher::wire::{Wire, WireError};
 
 /// One thing to call.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! One prepared statement over many inputs: the messages of a batch go out in one write, each input with a Sync of its
 //! own, so that an error ends that input and nothing else.
 
+use launcher::wire::{DbError, Message, Wire, WireError, frontend};
+
 use super::{Callable, Input};
-use crate::wire::{DbError, Message, Wire, WireError, frontend};
 
 /// Inputs in one write: their answers must fit into the socket's buffers while we write.
 const BATCH: usize = 64;

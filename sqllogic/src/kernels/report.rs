@@ -1,7 +1,8 @@
 //! Compares answers and counts.
 
+use launcher::wire::DbError;
+
 use super::{Input, Outcome};
-use crate::wire::DbError;
 
 /// Examples shown for each callable.
 const EXAMPLES: usize = 3;

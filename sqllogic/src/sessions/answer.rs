@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::wire::{Answer, DbError, WireError};
+use launcher::wire::{Answer, DbError, WireError};
 
 /// Names of sessions by process id.
 pub type Processes = BTreeMap<i32, String>;

@@ -5,9 +5,10 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use launcher::wire::{Answer, Target, Wire, WireError};
+
 use super::answer::{self, Processes};
 use crate::runner::Protocol;
-use crate::wire::{Answer, Target, Wire, WireError};
 
 /// The longest that a step may take.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,0 +1,219 @@
+//! `bench tpcc`: the transactions of TPC-C on PhantomDB and PostgreSQL 15 in turns. See bench/README.md.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use bench::cpu;
+use bench::isolation::Level;
+use bench::tpcc::tally::{Latency, Tally};
+use bench::tpcc::{Scale, consistency, load, terminal, told};
+use clap::Args;
+use launcher::phantomdb::{self, Phantomdb};
+use launcher::postgres::{self, Postgres};
+use launcher::{LaunchError, Server};
+use serde::Serialize;
+use tokio::runtime::Runtime;
+
+/// TPC-C's transactions without think time: tpmC, latencies, refused attempts, consistency.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// PhantomDB's binary; without it PostgreSQL alone is measured.
+    #[arg(long)]
+    binary: Option<PathBuf>,
+    /// Measures PhantomDB alone.
+    #[arg(long, requires = "binary")]
+    alone: bool,
+    /// Directory of PostgreSQL 15's server programs.
+    #[arg(long)]
+    pg_bin: Option<PathBuf>,
+    /// Warehouses.
+    #[arg(long, default_value_t = 64)]
+    warehouses: i32,
+    /// Customers, orders and items of each warehouse, in percent of the specification's (100 MB a warehouse).
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(i32).range(1..=100))]
+    percent: i32,
+    /// Connections.
+    #[arg(long, default_value_t = 64)]
+    terminals: usize,
+    /// Isolation levels, one after the other on the same tables.
+    #[arg(long, value_delimiter = ',', default_value = "read-committed,serializable")]
+    levels: Vec<Level>,
+    /// Seconds of each run.
+    #[arg(long, default_value_t = 60)]
+    seconds: u64,
+    /// Seconds before them that do not count.
+    #[arg(long, default_value_t = 15)]
+    warm_up: u64,
+    /// Runs of each level on each server; the median counts.
+    #[arg(long, default_value_t = 3)]
+    runs: usize,
+    /// PostgreSQL's shared_buffers.
+    #[arg(long, default_value = "4GB")]
+    shared_buffers: String,
+    /// More arguments for `phantomdb start`, e.g. `--memory=4GiB`.
+    #[arg(long, value_delimiter = ' ', allow_hyphen_values = true)]
+    start_args: Vec<String>,
+    /// Where servers keep their data while this runs.
+    #[arg(long, default_value = "/var/tmp")]
+    work_dir: PathBuf,
+    /// Where the JSON goes, if anywhere.
+    #[arg(long)]
+    json: Option<PathBuf>,
+}
+
+/// A server with the tables.
+struct Side {
+    name: &'static str,
+    server: Server,
+    /// PhantomDB's port for its metrics.
+    http: Option<u16>,
+    /// Orders that it has acknowledged.
+    orders: u64,
+}
+
+/// One run on one server.
+#[derive(Serialize)]
+struct Run {
+    server: &'static str,
+    level: &'static str,
+    tpmc: f64,
+    refused_percent: f64,
+    refused: std::collections::BTreeMap<String, u64>,
+    /// Server processor time per transaction in microseconds.
+    cpu_us: f64,
+    latencies: Vec<Latency>,
+}
+
+pub(crate) fn run(options: &Options) -> Result<(), String> {
+    measure_all(options, &Runtime::new().map_err(|error| error.to_string())?)
+}
+
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
+    let place = tempfile::Builder::new().prefix("phantomdb-tpcc-").tempdir_in(&options.work_dir);
+    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let scale = Scale::new(options.warehouses, options.percent);
+    let mut sides = start(options, place.path()).map_err(|error| error.to_string())?;
+    for side in &sides {
+        let loaded = runtime.block_on(load::load(&side.server.target, scale));
+        let time = loaded.map_err(|error| format!("loading {}: {}", side.name, told(&error)))?;
+        println!("{}: {} warehouses loaded in {:.0} s", side.name, scale.warehouses, time.as_secs_f64());
+    }
+    let mut runs = Vec::new();
+    for level in &options.levels {
+        for turn in 0..options.runs {
+            // Who goes first alternates.
+            if turn > 0 {
+                sides.reverse();
+            }
+            for side in &mut sides {
+                let run = measure(options, runtime, scale, *level, side)?;
+                show(&run);
+                runs.push(run);
+            }
+        }
+        compare(&runs, *level);
+    }
+    if let Some(path) = &options.json {
+        let json = serde_json::to_string_pretty(&runs).map_err(|error| error.to_string())?;
+        std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))?;
+    }
+    let mut faults = Vec::new();
+    for side in &sides {
+        let broken = runtime.block_on(consistency::broken(&side.server.target, scale, side.orders));
+        let broken = broken.map_err(|error| format!("checking {}: {}", side.name, told(&error)))?;
+        faults.extend(broken.into_iter().map(|condition| format!("{}: {condition}", side.name)));
+    }
+    // The level promises it: a conflict is settled by waiting and reading again.
+    let refused = |run: &&Run| run.level == Level::ReadCommitted.sql() && run.refused.contains_key("40001");
+    faults.extend(runs.iter().filter(refused).map(|run| format!("{}: 40001 at READ COMMITTED", run.server)));
+    if !faults.is_empty() {
+        return Err(faults.join("\n  "));
+    }
+    if let Some(http) = sides.iter().find_map(|side| side.http) {
+        println!("{}", phantomdb::range_spanning_commits(http).map_err(|error| error.to_string())?);
+    }
+    println!("consistency: conditions 1 to 4 hold, every acknowledged order is there");
+    Ok(())
+}
+
+fn start(options: &Options, place: &Path) -> Result<Vec<Side>, LaunchError> {
+    let mut sides = Vec::new();
+    if let Some(binary) = &options.binary {
+        let mut node = Phantomdb::new(binary, &place.join("phantomdb"));
+        node.arguments.clone_from(&options.start_args);
+        let (mut server, http) = node.start_with_http()?;
+        server.wait_ready(Duration::from_secs(60))?;
+        sides.push(Side { name: "phantomdb", server, http: Some(http), orders: 0 });
+    }
+    if !options.alone {
+        let missing = || LaunchError::Failed("PostgreSQL 15's server programs are not installed".into());
+        let programs = options.pg_bin.clone().or_else(Postgres::find).ok_or_else(missing)?;
+        postgres::open_to_others(place)?;
+        let server = postgres::start_peer(&programs, &place.join("postgres"), &options.shared_buffers)?;
+        sides.push(Side { name: "postgres", server, http: None, orders: 0 });
+    }
+    Ok(sides)
+}
+
+fn measure(
+    options: &Options,
+    runtime: &Runtime,
+    scale: Scale,
+    level: Level,
+    side: &mut Side,
+) -> Result<Run, String> {
+    let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
+    let target = &side.server.target;
+    let before = cpu::of_tree(side.server.pid());
+    let tally: Tally = runtime
+        .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time))
+        .map_err(|error| format!("{} at {}: {error}", side.name, level.sql()))?;
+    let used = cpu::of_tree(side.server.pid()).saturating_sub(before);
+    side.orders += tally.orders;
+    // Warming up uses the processor too: its share of the time is taken off.
+    let share = time.as_secs_f64() / (warm_up + time).as_secs_f64();
+    Ok(Run {
+        server: side.name,
+        level: level.sql(),
+        tpmc: tally.new_orders() as f64 * 60.0 / time.as_secs_f64(),
+        refused_percent: tally.refused_percent(),
+        cpu_us: used.as_secs_f64() * share * 1e6 / tally.transactions().max(1) as f64,
+        latencies: tally.latencies(),
+        refused: tally.refused,
+    })
+}
+
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn show(run: &Run) {
+    println!(
+        "{:<14} {:<10} {:>8.0} tpmC, {:.2} % refused {:?}, {:.0} us CPU a transaction",
+        run.level, run.server, run.tpmc, run.refused_percent, run.refused, run.cpu_us
+    );
+    for Latency { kind, count, p50, p95, p99 } in &run.latencies {
+        let kind = format!("{kind:?}");
+        println!("    {kind:<12} {count:>8}   p50 {p50:>8.1} ms   p95 {p95:>8.1} ms   p99 {p99:>8.1} ms");
+    }
+}
+
+/// Medians of both servers, if there are two.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn compare(runs: &[Run], level: Level) {
+    let median = |server: &str, value: fn(&Run) -> f64| {
+        let chosen = runs.iter().filter(|run| run.server == server && run.level == level.sql());
+        let mut values: Vec<f64> = chosen.map(value).collect();
+        values.sort_by(f64::total_cmp);
+        values.get(values.len() / 2).copied()
+    };
+    let both = |value: fn(&Run) -> f64| Some((median("phantomdb", value)?, median("postgres", value)?));
+    if let (Some((ours, theirs)), Some((refused, refused_there)), Some((cpu, cpu_there))) =
+        (both(|run| run.tpmc), both(|run| run.refused_percent), both(|run| run.cpu_us))
+    {
+        println!(
+            "{}: tpmC {:.2} x PostgreSQL's, CPU {:.2} x, refused {refused:.2} % ({refused_there:.2} % there)",
+            level.sql(),
+            ours / theirs,
+            cpu / cpu_there
+        );
+    }
+}

@@ -1,0 +1,266 @@
+//! Several nodes of PhantomDB on one machine, each with its own directory and with ports that stay the same over
+//! restarts: on loopback, or each in a namespace of a [`Network`].
+//!
+//! Nodes are named by their place in the order of the first start, from 0. People count from 1, and so do the
+//! directories (`node1`), what the nodes print (`node1.out`) and all messages.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use crate::http::{Metrics, is_ready};
+use crate::network::Network;
+use crate::phantomdb::{Access, Phantomdb};
+use crate::throttle::Throttle;
+use crate::wire::Target;
+use crate::{LaunchError, Server, free_port, io_error, last_output};
+
+/// The counter of statements that a node ran for the leader.
+pub const FOLLOWER_READS: &str = "phantomdb_follower_reads_total";
+
+/// How long a node may take to start, and a cluster to be whole again.
+const WHOLE_LIMIT: Duration = Duration::from_secs(120);
+/// How long a node may take to end after SIGTERM: several times what it promises.
+const STOP_LIMIT: Duration = Duration::from_secs(60);
+/// How often nodes are asked while somebody waits for them; each question costs them time.
+const POLL: Duration = Duration::from_millis(50);
+/// A follower has caught up when it lacks no more entries than a load keeps on their way.
+const CAUGHT_UP_ENTRIES: f64 = 200.0;
+
+/// The nodes, running or not. Dropping it kills them.
+#[derive(Debug)]
+pub struct Cluster {
+    members: Vec<Member>,
+    network: Option<Network>,
+}
+
+#[derive(Debug)]
+struct Member {
+    node: Phantomdb,
+    sql: SocketAddr,
+    http: SocketAddr,
+    rpc: SocketAddr,
+    throttle: Option<Throttle>,
+    server: Option<Server>,
+}
+
+impl Cluster {
+    /// Lays out `count` nodes like `model`, with their directories below the model's. None runs yet.
+    pub fn new(model: &Phantomdb, count: usize, network: Option<Network>) -> Result<Cluster, LaunchError> {
+        if count == 0 {
+            return Err(LaunchError::Failed("a cluster needs a node".into()));
+        }
+        let ports = (0..3 * count).map(|_| free_port()).collect::<Result<Vec<_>, _>>()?;
+        let address = |at: usize, which: usize| {
+            let host = network.as_ref().map_or(Ipv4Addr::LOCALHOST, |_| Network::address(at));
+            SocketAddr::from((host, ports[3 * at + which]))
+        };
+        let token = format!("{:032x}", rand::random::<u128>());
+        let member = |at: usize| {
+            let mut node = model.clone();
+            node.data_dir = model.data_dir.join(format!("node{}", at + 1));
+            node.arguments.push(format!("--rpc-addr={}", address(at, 2)));
+            node.arguments.extend((at > 0).then(|| format!("--join={}", address(0, 2))));
+            match node.access {
+                Access::Password => node.arguments.push(format!("--join-token={token}")),
+                Access::Trust if network.is_some() => node.arguments.push("--insecure-anywhere".into()),
+                Access::Trust => {}
+            }
+            Member {
+                node,
+                sql: address(at, 0),
+                http: address(at, 1),
+                rpc: address(at, 2),
+                throttle: None,
+                server: None,
+            }
+        };
+        Ok(Cluster { members: (0..count).map(member).collect(), network })
+    }
+
+    /// Starts `count` nodes on loopback and waits until they are whole.
+    pub fn on_loopback(model: &Phantomdb, count: usize) -> Result<Cluster, LaunchError> {
+        let mut cluster = Cluster::new(model, count, None)?;
+        cluster.found()?;
+        Ok(cluster)
+    }
+
+    /// The first start: one node after the other, so that their ids are in their order.
+    pub fn found(&mut self) -> Result<(), LaunchError> {
+        for at in self.nodes() {
+            self.start(at)?;
+            self.wait_ready(at)?;
+        }
+        self.wait_whole().map(drop)
+    }
+
+    /// All nodes.
+    pub fn nodes(&self) -> std::ops::Range<usize> {
+        0..self.members.len()
+    }
+
+    /// How a node is started; a change counts from its next start.
+    pub fn node(&mut self, at: usize) -> &mut Phantomdb {
+        &mut self.members[at].node
+    }
+
+    /// The other nodes reach this one through a slow link. For a node on loopback, before its first start.
+    pub fn throttle(&mut self, at: usize, bytes_per_second: u32) -> Result<(), LaunchError> {
+        let member = &mut self.members[at];
+        let throttle = member.throttle.insert(Throttle::start(member.rpc, bytes_per_second)?);
+        member.node.arguments.push(format!("--advertise-addr={}", throttle.address));
+        Ok(())
+    }
+
+    /// The namespaces, if the nodes have some.
+    pub fn network(&self) -> Option<&Network> {
+        self.network.as_ref()
+    }
+
+    /// Where clients reach a node.
+    pub fn target(&self, at: usize) -> Target {
+        let sql = self.members[at].sql;
+        Target { host: sql.ip().to_string(), ..Target::local(sql.port()) }
+    }
+
+    /// Where clients reach each node.
+    pub fn targets(&self) -> Vec<Target> {
+        self.nodes().map(|at| self.target(at)).collect()
+    }
+
+    /// A node's HTTP address.
+    pub fn http(&self, at: usize) -> SocketAddr {
+        self.members[at].http
+    }
+
+    /// The process of a node; fails if it is down.
+    pub fn server(&self, at: usize) -> Result<&Server, LaunchError> {
+        self.members[at].server.as_ref().ok_or_else(|| down(at))
+    }
+
+    /// Starts a node's process and does not wait for it.
+    pub fn start(&mut self, at: usize) -> Result<(), LaunchError> {
+        let member = &mut self.members[at];
+        let start = || member.node.start_at(member.sql, member.http);
+        let server = match &self.network {
+            Some(network) => network.inside(at, start),
+            None => start(),
+        };
+        member.server = Some(server?);
+        Ok(())
+    }
+
+    /// kill -9, and waits for the end.
+    pub fn kill(&mut self, at: usize) -> Result<(), LaunchError> {
+        self.members[at].server.take().ok_or_else(|| down(at))?.kill();
+        Ok(())
+    }
+
+    /// SIGTERM, and waits for the end.
+    pub fn terminate(&mut self, at: usize) -> Result<ExitStatus, LaunchError> {
+        self.members[at].server.take().ok_or_else(|| down(at))?.terminate(STOP_LIMIT)
+    }
+
+    /// A node's metrics now.
+    pub fn metrics(&self, at: usize) -> Result<Metrics, LaunchError> {
+        Metrics::read(self.http(at))
+    }
+
+    /// The sum of a counter over all nodes, each since its last start.
+    pub fn total(&self, counter: &str) -> Result<u64, LaunchError> {
+        self.nodes().map(|at| self.metrics(at)?.count(counter)).sum()
+    }
+
+    /// The node after `at`, in a circle.
+    pub fn next(&self, at: usize) -> usize {
+        (at + 1) % self.members.len()
+    }
+
+    /// Waits until every node is ready, has the vote that is its due and has caught up; answers who leads.
+    pub fn wait_whole(&mut self) -> Result<usize, LaunchError> {
+        self.wait(Cluster::check_whole)
+    }
+
+    /// Waits until a node's `/ready` answers 200.
+    pub fn wait_ready(&mut self, at: usize) -> Result<(), LaunchError> {
+        self.wait(|cluster| cluster.check_ready(at))
+    }
+
+    /// Waits for a leader, however far the others are behind; returns it and the term of its lease.
+    pub fn wait_leader(&mut self) -> Result<(usize, u64), LaunchError> {
+        let (leader, metrics) = self.wait(Cluster::leader)?;
+        Ok((leader, metrics.count("phantomdb_lease_term")?))
+    }
+
+    /// Asks until `check` has nothing to object; a node that ends by itself meanwhile is a failure at once.
+    fn wait<T>(&mut self, check: impl Fn(&Cluster) -> Result<T, LaunchError>) -> Result<T, LaunchError> {
+        let began = Instant::now();
+        loop {
+            for (at, member) in self.members.iter_mut().enumerate() {
+                if let Some(status) = member.server.as_mut().map(Server::ended).transpose()?.flatten() {
+                    let last = last_output(&member.node.data_dir);
+                    return Err(LaunchError::Failed(format!("node {} ended with {status}:\n{last}", at + 1)));
+                }
+            }
+            match check(self) {
+                Ok(answer) => return Ok(answer),
+                Err(why) if began.elapsed() > WHOLE_LIMIT => {
+                    return Err(LaunchError::Failed(format!("after {WHOLE_LIMIT:?}: {why}")));
+                }
+                Err(_) => std::thread::sleep(POLL),
+            }
+        }
+    }
+
+    fn check_ready(&self, at: usize) -> Result<(), LaunchError> {
+        let not_ready = || LaunchError::Failed(format!("node {} is not ready", at + 1));
+        is_ready(self.http(at)).then_some(()).ok_or_else(not_ready)
+    }
+
+    fn check_whole(&self) -> Result<usize, LaunchError> {
+        self.nodes().try_for_each(|at| self.check_ready(at))?;
+        let (leader, metrics) = self.leader()?;
+        let count = self.members.len() as u64;
+        let (live, voters) = (metrics.count("phantomdb_nodes_live")?, metrics.count("phantomdb_voters")?);
+        let lag = metrics.values("phantomdb_replication_lag_entries").fold(0.0, f64::max);
+        if live == count && voters == voters_of(count) && lag <= CAUGHT_UP_ENTRIES {
+            return Ok(leader);
+        }
+        Err(LaunchError::Failed(format!(
+            "{live} of {count} nodes live, {voters} vote, one lacks {lag} entries"
+        )))
+    }
+
+    /// The one node that says that it serves, and its metrics. All nodes must answer.
+    fn leader(&self) -> Result<(usize, Metrics), LaunchError> {
+        let mut leaders = Vec::new();
+        for at in self.nodes() {
+            let metrics = self.metrics(at)?;
+            if metrics.count("phantomdb_leader")? == 1 {
+                leaders.push((at, metrics));
+            }
+        }
+        let one = <[_; 1]>::try_from(leaders).map(|[leader]| leader);
+        one.map_err(|leaders| LaunchError::Failed(format!("{} nodes say that they lead", leaders.len())))
+    }
+}
+
+/// The model of nodes without passwords whose directories lie in `place`, which is made.
+pub fn model(binary: &Path, place: &Path, arguments: &[String]) -> Result<Phantomdb, LaunchError> {
+    std::fs::create_dir_all(place).map_err(io_error(format!("making {}", place.display())))?;
+    Ok(Phantomdb { arguments: arguments.to_vec(), ..Phantomdb::new(binary, place) })
+}
+
+/// The server gives votes to an odd number of nodes, five at most.
+fn voters_of(nodes: u64) -> u64 {
+    match nodes {
+        ..=2 => 1,
+        3..=4 => 3,
+        5.. => 5,
+    }
+}
+
+fn down(at: usize) -> LaunchError {
+    LaunchError::Failed(format!("node {} does not run", at + 1))
+}

@@ -1,0 +1,261 @@
+//! `system-tests histories`: runs transactions at each isolation level, kills the server or cuts a cluster apart meanwhile, and looks
+//! for what the level forbids.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Instant;
+
+use clap::{Args, ValueEnum};
+use launcher::LaunchError;
+use launcher::cluster::{self, Cluster};
+use launcher::network::Network;
+use launcher::node::Node;
+use launcher::wire::Target;
+use system_tests::failover::times::summary;
+use system_tests::histories::judge::{add_finals, judge};
+use system_tests::histories::partition::{Shape, Sight};
+use system_tests::histories::site::{Fault, Site};
+use system_tests::histories::{Level, Plan, Round, Workload, lists, plant};
+
+/// The least share of transactions that must commit: with fewer a history proves little.
+const LEAST_COMMITTED: f64 = 0.3;
+/// Transactions that are kept in memory and judged at once.
+const ROUND: u64 = 25_000;
+/// Anomalies that are shown of one run.
+const SHOWN: usize = 5;
+
+/// Checks histories of transactions against their isolation level.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// A server that runs already, as postgres://user@host:port/database. It cannot be killed.
+    #[arg(long)]
+    url: Option<Target>,
+    /// Otherwise PhantomDB's binary; without it PostgreSQL 15 is put through the same (to try the rig itself).
+    #[arg(long, conflicts_with = "url")]
+    binary: Option<PathBuf>,
+    /// A cluster of so many nodes, whose sessions go through all of them.
+    #[arg(long, requires = "binary", value_parser = clap::value_parser!(u8).range(3..=9))]
+    nodes: Option<u8>,
+    /// Cuts of the cluster's network in each workload at each level, e.g. `whole,one-way,ring`, which is also what
+    /// the option means alone. It needs root and iproute2.
+    #[arg(long, requires = "nodes", value_delimiter = ',', num_args = 0.., default_missing_values = ["whole", "one-way", "ring"])]
+    partitions: Vec<Shape>,
+    /// The share of a cluster's transactions that only read, with `phantom.read_from = follower`.
+    #[arg(long, requires = "nodes", default_value_t = 20, value_parser = clap::value_parser!(u8).range(0..100))]
+    follower_percent: u8,
+    /// More arguments for `phantomdb start` on a cluster's nodes, e.g. `--memory=4GiB`.
+    #[arg(long, requires = "nodes", value_delimiter = ' ', allow_hyphen_values = true)]
+    start_args: Vec<String>,
+    /// Some levels, e.g. `serializable`; without it all three.
+    #[arg(long, value_delimiter = ',')]
+    levels: Vec<Level>,
+    /// Some workloads, e.g. `lists,bank`; without it all.
+    #[arg(long, value_delimiter = ',')]
+    workloads: Vec<Workload>,
+    /// Transactions of each workload at each level (those that change definitions run a tenth).
+    #[arg(long, default_value_t = 1000)]
+    transactions: u64,
+    /// How often the server is killed in each workload at each level.
+    #[arg(long, default_value_t = 0)]
+    kills: u64,
+    /// Connections.
+    #[arg(long, default_value_t = 12)]
+    sessions: usize,
+    /// Also puts known anomalies into a recorded history, and checks weaker levels for what stronger ones promise:
+    /// both have to be found. The second is up to the timing of the server, so a short run may fail by chance.
+    #[arg(long)]
+    negative_control: bool,
+    /// Makes the same choices again; the server's timing stays its own.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Where the data directory is made; it stays there if something is found.
+    #[arg(long, default_value = "/var/tmp")]
+    work_dir: PathBuf,
+}
+
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+pub(crate) fn main(options: Options) -> ExitCode {
+    let place = match tempfile::Builder::new().prefix("phantomdb-histories-").tempdir_in(&options.work_dir) {
+        Ok(place) => place,
+        Err(error) => {
+            eprintln!("histories: {}: {error}", options.work_dir.display());
+            return ExitCode::FAILURE;
+        }
+    };
+    match run(&options, place.path()) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => {
+            println!("the data is in {}", place.keep().display());
+            ExitCode::FAILURE
+        }
+        Err(error) => {
+            eprintln!("histories: {error}\nthe data is in {}", place.keep().display());
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Whether all is well.
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+fn run(options: &Options, place: &Path) -> Result<bool, String> {
+    let site = site(options, place)?;
+    let seed = options.seed.unwrap_or_else(rand::random);
+    println!("histories: seed {seed}");
+    let mut passed = true;
+    let mut tell = |answer: Result<String, String>| match answer {
+        Ok(line) => println!("ok    {line}"),
+        Err(line) => {
+            passed = false;
+            println!("FAIL  {line}");
+        }
+    };
+    for level in chosen(&options.levels) {
+        for workload in chosen(&options.workloads) {
+            tell(measure(options, &site, level, workload, seed));
+        }
+    }
+    describe_cuts(&site.cuts()).into_iter().for_each(|line| tell(Ok(line)));
+    if follower_share(options) > 0.0 {
+        tell(match site.follower_reads()? {
+            0 => Err("no statement ran on a follower: this run proves nothing of their reads".into()),
+            reads => Ok(format!("{reads} statements ran on followers")),
+        });
+    }
+    if options.negative_control {
+        for (level, promise) in
+            [(Level::ReadCommitted, Level::RepeatableRead), (Level::RepeatableRead, Level::Serializable)]
+        {
+            tell(weaker(options, &site, level, promise, seed));
+        }
+        tell(planted(options, &site, seed));
+    }
+    Ok(passed)
+}
+
+fn site(options: &Options, place: &Path) -> Result<Site, LaunchError> {
+    match (&options.url, &options.binary, options.nodes.map(usize::from)) {
+        (Some(url), ..) => Ok(Site::at(url.clone())),
+        (None, Some(binary), Some(nodes)) => {
+            let network = (!options.partitions.is_empty()).then(|| Network::enter(nodes)).transpose()?;
+            Site::found(Cluster::new(&cluster::model(binary, place, &options.start_args)?, nodes, network)?)
+        }
+        (None, binary, _) => Site::start(Node::new(binary.as_deref(), place)?),
+    }
+}
+
+fn follower_share(options: &Options) -> f64 {
+    options.nodes.map_or(0.0, |_| f64::from(options.follower_percent) / 100.0)
+}
+
+/// A line for each shape of cut that was made.
+fn describe_cuts(cuts: &[Sight]) -> Vec<String> {
+    let describe = |shape: &Shape| {
+        let cuts: Vec<&Sight> = cuts.iter().filter(|sight| sight.shape == *shape).collect();
+        let served = summary(cuts.iter().map(|sight| sight.served));
+        let mut line = format!("{} {shape:?} cuts: the majority served after {served}", cuts.len());
+        let (open, new): (Vec<_>, Vec<_>) = cuts.iter().filter_map(|sight| sight.refused).unzip();
+        if !open.is_empty() {
+            let (open, new) = (summary(open), summary(new));
+            line += &format!(
+                "\n      the minority refused an open session after {open}; a new client after {new}"
+            );
+        }
+        (!cuts.is_empty()).then_some(line)
+    };
+    Shape::value_variants().iter().filter_map(describe).collect()
+}
+
+fn chosen<T: ValueEnum>(some: &[T]) -> Vec<T> {
+    if some.is_empty() { T::value_variants().to_vec() } else { some.to_vec() }
+}
+
+/// Runs a workload in rounds, each with its share of the faults.
+fn measure(
+    options: &Options,
+    site: &Site,
+    level: Level,
+    workload: Workload,
+    seed: u64,
+) -> Result<String, String> {
+    let began = Instant::now();
+    let transactions = (options.transactions / workload.share()).max(1);
+    let rounds = transactions.div_ceil(ROUND);
+    let mut sum = Round::default();
+    let part = |of: u64, round: u64| of * (round + 1) / rounds - of * round / rounds;
+    let cuts = options.partitions.iter().map(|shape| Fault::Partition(*shape));
+    let mut faults = cuts.chain((0..options.kills).map(|_| Fault::Kill));
+    let all_faults = options.partitions.len() as u64 + options.kills;
+    for round in 0..rounds {
+        let plan = Plan {
+            level,
+            sessions: options.sessions,
+            transactions: part(transactions, round),
+            faults: faults.by_ref().take(part(all_faults, round) as usize).collect(),
+            follower_share: follower_share(options),
+            seed: seed.wrapping_add(round << 32),
+        };
+        let one = workload.round(site, &plan);
+        sum.add(one.map_err(|error| format!("{} {workload:?}: {error}", level.sql()))?);
+    }
+    let line = format!(
+        "{:<15} {:<9} {:>7} committed, {:>6} aborted, {:>3} open, {} kills, {} cuts, {} anomalies, {:.1} s",
+        level.sql(),
+        format!("{workload:?}"),
+        sum.committed,
+        sum.aborted,
+        sum.open,
+        options.kills,
+        options.partitions.len(),
+        sum.anomalies.len(),
+        began.elapsed().as_secs_f64(),
+    );
+    let share = sum.committed as f64 / (sum.committed + sum.aborted + sum.open).max(1) as f64;
+    if share < LEAST_COMMITTED {
+        return Err(format!("{line}\n  too few transactions committed: this run proves nothing"));
+    }
+    if sum.anomalies.is_empty() {
+        return Ok(line);
+    }
+    Err(format!("{line}\n  {}", sum.anomalies[..sum.anomalies.len().min(SHOWN)].join("\n  ")))
+}
+
+/// A history of one level, judged by what a stronger one promises: the load must be able to show the difference.
+fn weaker(options: &Options, site: &Site, level: Level, promise: Level, seed: u64) -> Result<String, String> {
+    let history = recorded(options, site, level, seed)?;
+    let found = judge(&history, adya::Workload::ListAppend, promise);
+    let line = format!("{} checked for {}: {} kinds of anomalies", level.sql(), promise.sql(), found.len());
+    if found.is_empty() { Err(format!("{line}, where some have to be found")) } else { Ok(line) }
+}
+
+/// Known anomalies in the middle of a clean history.
+fn planted(options: &Options, site: &Site, seed: u64) -> Result<String, String> {
+    let history = recorded(options, site, Level::Serializable, seed)?;
+    let mut found = 0;
+    for level in chosen::<Level>(&[]) {
+        found += plant::prove(&history, adya::Workload::ListAppend, level)?;
+    }
+    Ok(format!(
+        "{found} anomalies planted among {} transactions: each found where it is forbidden",
+        history.len()
+    ))
+}
+
+fn recorded(
+    options: &Options,
+    site: &Site,
+    level: Level,
+    seed: u64,
+) -> Result<system_tests::histories::judge::Transactions, String> {
+    let transactions = options.transactions.min(ROUND);
+    let plan = Plan {
+        level,
+        sessions: options.sessions,
+        transactions,
+        faults: Vec::new(),
+        follower_share: follower_share(options),
+        seed,
+    };
+    let (mut history, finals) = lists::record(site, &plan)?;
+    add_finals(&mut history, finals);
+    Ok(history)
+}

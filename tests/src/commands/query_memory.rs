@@ -1,0 +1,171 @@
+//! `system-tests query-memory`: many sessions sort, join and group more than fits into the node's memory, all at once. Every
+//! query gives the rows that it gives alone, or 53200; the server stays within its limit and goes on.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use bench::tpch::data::{Keys, Tools, load};
+use clap::Args;
+use launcher::phantomdb::Phantomdb;
+use launcher::wire::{Target, Wire, WireError};
+
+/// The longest that one query may take.
+const PATIENCE: Duration = Duration::from_secs(1800);
+
+/// Each needs hundreds of megabytes at scale factor 1 if it keeps everything in memory.
+const QUERIES: [&str; 6] = [
+    "select l_comment, l_orderkey from lineitem order by l_comment, l_orderkey, l_linenumber offset 3000000 limit 3",
+    "select l_orderkey, l_extendedprice from lineitem order by l_extendedprice desc, l_orderkey, l_linenumber offset 5000000 limit 3",
+    "select count(*), sum(n), max(c) from (select l_orderkey, count(*) as n, max(l_comment) as c from lineitem group by l_orderkey) as o",
+    "select count(*), max(o_comment) from lineitem join orders on l_orderkey = o_orderkey where l_comment < o_comment",
+    "select count(*) from (select distinct l_partkey, l_suppkey, l_shipdate from lineitem) as d",
+    "select count(*), sum(a.ps_availqty) from partsupp a join partsupp b on a.ps_suppkey = b.ps_suppkey and a.ps_partkey < b.ps_partkey",
+];
+
+/// Queries beyond memory, many at once.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// PhantomDB's binary.
+    #[arg(long)]
+    binary: PathBuf,
+    /// TPC-H's scale factor.
+    #[arg(long, default_value_t = 1.0)]
+    scale: f64,
+    /// Sessions; each runs every query once, beginning with another one.
+    #[arg(long, default_value_t = 20)]
+    sessions: usize,
+    /// What `phantomdb start --memory` gets, in MiB.
+    #[arg(long, default_value_t = 1024)]
+    memory_mib: u64,
+    /// What the server may use beyond it, in MiB: code, stacks, the allocator's rest.
+    #[arg(long, default_value_t = 256)]
+    beyond_mib: u64,
+    /// Where the data directory is made.
+    #[arg(long, default_value = "/var/tmp")]
+    work_dir: PathBuf,
+    /// Where generated files stay for the next time.
+    #[arg(long, default_value = "/var/tmp/phantomdb-tpch")]
+    cache_dir: PathBuf,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Outcome {
+    Rows(Vec<Vec<Option<String>>>),
+    OutOfMemory,
+}
+
+#[expect(clippy::print_stdout, reason = "the report of a command line tool")]
+pub(crate) fn run(options: &Options) -> Result<(), String> {
+    let csv = Tools::install(&options.cache_dir.join("tools"))?.generate(
+        "csv",
+        options.scale,
+        &options.cache_dir,
+    )?;
+    let place = tempfile::Builder::new().prefix("phantomdb-memory-").tempdir_in(&options.work_dir);
+    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let mut node = Phantomdb::new(&options.binary, &place.path().join("data"));
+    node.arguments = vec!["--memory".into(), format!("{}MiB", options.memory_mib)];
+    let start = || -> Result<_, String> {
+        let mut server = node.start().map_err(|error| error.to_string())?;
+        server.wait_ready(Duration::from_secs(60)).map_err(|error| error.to_string())?;
+        Ok(server)
+    };
+    let mut server = start()?;
+    let loaded = load(&server.target, &csv, Keys::Last)?;
+    println!("loaded: {loaded}");
+    // Loading has a peak of its own.
+    server.stop(Duration::from_secs(120)).map_err(|error| error.to_string())?;
+    let server = start()?;
+
+    let mut alone = vec![];
+    for sql in QUERIES {
+        let began = Instant::now();
+        let outcome = ask(&server.target, sql)?;
+        println!("alone: {:.1} s, {}", began.elapsed().as_secs_f64(), shown(&outcome));
+        alone.push(outcome);
+    }
+    let (outcomes, failed) = together(&server.target, options.sessions, &alone);
+    let resident = peak_mib(server.pid());
+    let answered = outcomes.iter().filter(|outcome| **outcome != Outcome::OutOfMemory).count();
+    println!(
+        "{} sessions: {answered} answers, {} times out of memory, resident {resident} MiB at most",
+        options.sessions,
+        outcomes.len() - answered
+    );
+    if let Some(failed) = failed {
+        return Err(failed);
+    }
+    let limit = options.memory_mib + options.beyond_mib;
+    if resident > limit {
+        return Err(format!("{resident} MiB resident, the limit is {limit}"));
+    }
+    match ask(&server.target, "select count(*) from nation")? {
+        Outcome::Rows(_) => Ok(()),
+        Outcome::OutOfMemory => Err("the server has not given memory back".into()),
+    }
+}
+
+/// Runs all queries on all sessions at once; the first thing that must not happen ends it.
+fn together(target: &Target, sessions: usize, alone: &[Outcome]) -> (Vec<Outcome>, Option<String>) {
+    let stop = AtomicBool::new(false);
+    let session = |first: usize| -> (Vec<Outcome>, Option<String>) {
+        let mut outcomes = vec![];
+        for at in 0..QUERIES.len() {
+            let query = (first + at) % QUERIES.len();
+            if stop.load(Ordering::Relaxed) {
+                break;
+            }
+            let wrong = match ask(target, QUERIES[query]) {
+                Ok(outcome) => {
+                    let differs =
+                        matches!((&outcome, &alone[query]), (Outcome::Rows(a), Outcome::Rows(b)) if a != b);
+                    outcomes.push(outcome);
+                    differs.then(|| format!("other rows than alone: {}", QUERIES[query]))
+                }
+                Err(error) => Some(error),
+            };
+            if wrong.is_some() {
+                stop.store(true, Ordering::Relaxed);
+                return (outcomes, wrong);
+            }
+        }
+        (outcomes, None)
+    };
+    std::thread::scope(|scope| {
+        let running: Vec<_> = (0..sessions).map(|first| scope.spawn(move || session(first))).collect();
+        let mut all = vec![];
+        let mut failed = None;
+        for thread in running {
+            let (outcomes, wrong) = thread.join().expect("a session's thread does not panic");
+            all.extend(outcomes);
+            failed = failed.or(wrong);
+        }
+        (all, failed)
+    })
+}
+
+fn ask(target: &Target, sql: &str) -> Result<Outcome, String> {
+    let run = || -> Result<_, WireError> { Wire::connect(target, PATIENCE)?.simple(sql) };
+    match run() {
+        Ok(mut answers) => Ok(Outcome::Rows(answers.pop().unwrap_or_default().rows)),
+        Err(error) if error.sqlstate() == Some("53200") => Ok(Outcome::OutOfMemory),
+        Err(error) => Err(format!("{sql}: {error}")),
+    }
+}
+
+fn shown(outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::OutOfMemory => "out of memory".into(),
+        Outcome::Rows(rows) => format!("{:?}", rows.first()),
+    }
+}
+
+/// The highest resident size of a process, from `VmHWM`.
+fn peak_mib(pid: u32) -> u64 {
+    let status = std::fs::read_to_string(Path::new("/proc").join(pid.to_string()).join("status"));
+    let status = status.unwrap_or_default();
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
+    kib.unwrap_or(0) / 1024
+}

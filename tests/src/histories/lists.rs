@@ -1,0 +1,99 @@
+//! Transactions over lists of numbers, each list a row. Every number is appended once in a round, so that a list that
+//! was read shows who wrote before whom.
+
+use launcher::wire::{Wire, WireError};
+use rand::Rng;
+
+use super::judge::{Op, Transactions, add_finals, judge, lost};
+use super::sessions::{Client, run};
+use super::site::Site;
+use super::{Plan, Round};
+
+/// Lists that are in use at one time: few, so that transactions meet.
+const ACTIVE: u64 = 5;
+/// Transactions after which one list retires and a new one begins, so that none grows long.
+const RETIRE: u64 = 60;
+
+/// Runs and judges.
+pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
+    let (mut transactions, finals) = record(site, plan)?;
+    let mut anomalies = lost(&transactions, &finals);
+    let counts = Round::new(&transactions, Vec::new());
+    add_finals(&mut transactions, finals);
+    anomalies.extend(judge(&transactions, adya::Workload::ListAppend, plan.level));
+    Ok(Round { anomalies, ..counts })
+}
+
+/// Runs the transactions; answers also what the lists hold at the end.
+pub fn record(site: &Site, plan: &Plan) -> Result<(Transactions, Vec<Op>), String> {
+    let made = site.connect().and_then(|mut wire| {
+        wire.simple("DROP TABLE IF EXISTS history_list")?;
+        // `twin` is the same number again: reads by it go through an index of its own.
+        wire.simple(
+            "CREATE TABLE history_list (id int PRIMARY KEY, twin int NOT NULL, numbers text NOT NULL)",
+        )?;
+        wire.simple("CREATE INDEX ON history_list (twin)")
+    });
+    made.map_err(|error| format!("making the lists: {error}"))?;
+    let transactions = run(site, plan, &[], transaction)?;
+    let finals = site.connect().and_then(|mut wire| all(&mut wire));
+    Ok((transactions, finals.map_err(|error| format!("reading the lists: {error}"))?))
+}
+
+/// Reads of single lists and of all active ones, by key, by index and by range, and appends.
+fn transaction(client: &mut Client<'_>, ops: &mut Vec<Op>) -> Result<(), WireError> {
+    let first = client.done() / RETIRE;
+    let last = first + ACTIVE - 1;
+    for _ in 0..client.random.random_range(1..=4) {
+        let list = client.random.random_range(first..=last);
+        match client.choose(0..10, 5..10) {
+            0..5 => append(client, list, ops)?,
+            5..7 => read(client, &format!("id = {list}"), &[list], ops)?,
+            7 => read(client, &format!("twin = {list}"), &[list], ops)?,
+            8 => {
+                let range: Vec<u64> = (first..=last).collect();
+                read(client, &format!("id BETWEEN {first} AND {last}"), &range, ops)?;
+            }
+            _ if list == last => read(client, &format!("id = {last}"), &[last], ops)?,
+            _ => read(client, &format!("id IN ({list}, {last})"), &[list, last], ops)?,
+        }
+    }
+    Ok(())
+}
+
+/// A list is there from its first number on.
+fn append(client: &mut Client<'_>, list: u64, ops: &mut Vec<Op>) -> Result<(), WireError> {
+    let number = client.number();
+    // Noted first: an append whose statement failed must never be seen.
+    ops.push(Op::Append { list, number });
+    client.run(&format!(
+        "INSERT INTO history_list VALUES ({list}, {list}, '{number} ') \
+         ON CONFLICT (id) DO UPDATE SET numbers = history_list.numbers || excluded.numbers"
+    ))
+}
+
+/// A list without a row is an empty one.
+fn read(client: &mut Client<'_>, condition: &str, lists: &[u64], ops: &mut Vec<Op>) -> Result<(), WireError> {
+    let rows = client.texts(&format!("SELECT id, numbers FROM history_list WHERE {condition}"))?;
+    let found = parse(rows)?;
+    let empty =
+        |list: &&u64| !found.iter().any(|op| matches!(op, Op::List { list: there, .. } if there == *list));
+    ops.extend(lists.iter().filter(empty).map(|list| Op::List { list: *list, numbers: Vec::new() }));
+    ops.extend(found);
+    Ok(())
+}
+
+fn all(wire: &mut Wire) -> Result<Vec<Op>, WireError> {
+    let answer = wire.simple("SELECT id, numbers FROM history_list ORDER BY id")?.pop().unwrap_or_default();
+    parse(answer.rows)
+}
+
+fn parse(rows: Vec<Vec<Option<String>>>) -> Result<Vec<Op>, WireError> {
+    let list = |row: Vec<Option<String>>| {
+        let [Some(id), Some(numbers)] = &row[..] else { return None };
+        let numbers: Result<Vec<u64>, _> = numbers.split_whitespace().map(str::parse).collect();
+        Some(Op::List { list: id.parse().ok()?, numbers: numbers.ok()? })
+    };
+    let malformed = || WireError::Protocol("a list that is no list of numbers".into());
+    rows.into_iter().map(|row| list(row).ok_or_else(malformed)).collect()
+}

@@ -1,0 +1,22 @@
+//! System tests: they act as clients and operators of real server processes, which [`launcher`] starts.
+//! `src/commands.rs` lists the subcommands of the `system-tests` program.
+//!
+//! - [`load`] is a bank and a counter workload that records every acknowledged commit and verifies it after a crash.
+//! - [`powercut`] discards unsynced writes by means of a preloaded [`shim`]; [`cancels`] cancels commits at random times.
+//! - [`failover`] injects faults into a cluster; [`backups`] restores backups taken under load and kill -9.
+//! - [`histories`] checks the guarantees of the isolation levels, also under kill -9 and network partitions.
+//! - [`dialog`] compares protocol messages with PostgreSQL's, [`differential`] the results of generated statements.
+//! - [`columnar`] compares the columnar path with the row path.
+//! - [`refusal`] classifies the errors that a client receives.
+
+pub mod backups;
+pub mod cancels;
+pub mod columnar;
+pub mod dialog;
+pub mod differential;
+pub mod failover;
+pub mod histories;
+pub mod load;
+pub mod powercut;
+pub mod refusal;
+pub mod shim;
