@@ -1,8 +1,9 @@
-# PhantomDB's doors: `make help` lists them. Everything here works on a fresh Debian with cargo.
+# `make help` lists the main targets. Everything here works on a fresh Debian with cargo.
 
 CARGO      ?= cargo
+CACHE      := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/phantomdb
 # Outside the checkout, so that a clean checkout reuses compiled dependencies.
-export CARGO_TARGET_DIR ?= $(if $(XDG_CACHE_HOME),$(XDG_CACHE_HOME),$(HOME)/.cache)/phantomdb/target
+export CARGO_TARGET_DIR ?= $(CACHE)/target
 export CARGO_TERM_COLOR ?= never
 # RocksDB, compiled by scripts/rocksdb.sh in 3 minutes; its crate's own build, that other systems than Linux take,
 # needs half an hour.
@@ -11,12 +12,29 @@ export ROCKSDB_LIB_DIR ?= $(CARGO_TARGET_DIR)/rocksdb-$(shell grep -A1 '"librock
 export ROCKSDB_STATIC  ?= 1
 endif
 
-REL        := $(CARGO_TARGET_DIR)/release
-PHANTOMDB  := $(REL)/phantomdb
-WITH       := $(REL)/with-server --binary $(PHANTOMDB)
-RUN_CARGO   = $(CARGO) $(1) --release --workspace
+# There are three builds: release, ci and quick. The last two override the release profile for our own crates
+# (scripts/ci.toml, scripts/quick.toml). All three use one build directory, so they share the compiled dependencies.
+# Each has its own target directory, so one build never replaces the programs of another.
+target_dir  = $(CARGO_TARGET_DIR)$(if $(filter-out release,$(1)),/$(1))
+# $(call cargo,BUILD,SUBCOMMAND)
+cargo       = CARGO_BUILD_BUILD_DIR=$(CARGO_TARGET_DIR) CARGO_TARGET_DIR=$(call target_dir,$(1)) \
+  $(CARGO) $(2) --release $(if $(filter-out release,$(1)),--config scripts/$(1).toml)
+RUN_CARGO   = $(call cargo,release,$(1)) --workspace
 # Unoptimized code needs more stack for the same nesting.
-RUN_QUICK   = RUST_MIN_STACK=33554432 $(CARGO) --config scripts/quick.toml $(1) --release
+LARGE_STACK := RUST_MIN_STACK=33554432
+TEST_ENV   := $(LARGE_STACK) RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh
+
+# The build that `make test` and its parts run, and the protocol of the forced-executor and follower runs of the suites.
+TEST_BUILD := ci
+PROTOCOL   := extended
+# How many parts of `make test` run at a time, and how many servers share a run of the SQL suites.
+JOBS       := 2
+
+# The directory of the programs: the release build's, unless a target sets another.
+BIN         = $(CARGO_TARGET_DIR)/release
+PHANTOMDB   = $(BIN)/phantomdb
+WITH        = $(BIN)/with-server --binary $(PHANTOMDB)
+SQLLOGIC    = $(BIN)/sqllogic --binary $(PHANTOMDB)
 
 # What `make t` and `make sql` run.
 CRATE      ?=
@@ -55,62 +73,26 @@ SAGAS      ?= 10000
 DIST       ?= $(CARGO_TARGET_DIR)/dist
 OLDER      ?=
 
-.PHONY: help setup build demo test lint fmt-check bench bench-pgbench bench-tpch bench-tpcc cluster \
-        env quick t sql test-unit test-sql test-smoke test-clients test-deploy crash-loop powercut sim log-cases drivers protocol-diff large-txn online-ddl ddl-speed bench-cliffs catalog-speed query-memory bad-input histories sagas grammar-verdicts kernel-diff
-.PHONY: package test-package
-.PHONY: bench-events bench-mixed bench-documents columnar-diff sql-diff nested-diff test-diff
-.PHONY: backups restore-cases partition-speed regression-page test-dumps dump-diff
-.PHONY: btree-cases test-cluster failover partitions cluster-speed
+# Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
+# is starved of CPU loses its lease.
+NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
+CLUSTER_PARTS := test-follower test-failover test-deploy test-docs
 
-help: ## this list
-	@echo "make demo           build, start a throw-away server with sample data, print how to connect"
-	@echo "make cluster        the same with three nodes, and keys that kill and revive them"
-	@echo "make test           everything CI runs (about an hour on 2 cores, after the dependencies)"
-	@echo "make bench          pgbench and TPC-H on PhantomDB and its peers (BENCH_ARGS=... TPCH_ARGS=...)"
-	@echo "make build          the release binaries"
-	@echo "make package        a .deb and a tar.gz, in DIST=$(DIST)"
-	@echo "make lint           rustfmt and clippy"
+# No target is a file.
+.PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
+
+help:
+	@echo "make demo       start a temporary server with sample data (make cluster: three nodes)"
+	@echo "make test       everything that CI runs (make test-full: on the release build, with the slow variants)"
+	@echo "make server     the optimized server (make build: with the test and benchmark programs)"
+	@echo "make package    a .deb and a tar.gz in $(DIST)"
+	@echo "make bench      pgbench and TPC-H on PhantomDB and its peers"
 	@echo "While you edit (CONTRIBUTING.md):"
-	@echo "make quick          the binaries, without optimization of our own crates: seconds instead of minutes"
-	@echo "make t T=name       tests with that in their names: CRATE=sql-functions of one crate, IN='--test server' of a running server"
-	@echo "make sql FILE=...   one SQL suite, or a directory of them, beside a fresh server"
-	@echo "make env            the settings of all builds, for a shell:  eval \"\$$(make -s env)\""
-	@echo "make setup          install what is missing (libclang, a C compiler, PostgreSQL client tools)"
-	@echo "Long targets:"
-	@echo "make crash-loop     kill -9 rounds under load          ROUNDS=$(ROUNDS)   about 12 minutes,"
-	@echo "                    then cancelled commits            CANCELS=$(CANCELS)   about 5 minutes"
-	@echo "make powercut       power cuts of the real binary      CUTS=$(CUTS)   about 45 minutes"
-	@echo "make sim            the deterministic simulator: disks SEEDS=$(SEEDS), several nodes CLUSTERS=$(CLUSTERS), transactions LIVES=$(LIVES)"
-	@echo "make log-cases      crash cases of log and engines     CASES=$(CASES)"
-	@echo "make btree-cases    the B+tree: 10^6 operations beside a model, CASES=$(CASES) crashes, 500 rounds of kill -9"
-	@echo "make histories      looks for the anomalies that an isolation level forbids, under kill -9, and proves that it can find some"
-	@echo "make failover       three nodes under load: kill -9, SIGSTOP, a hanging disk, rolling restarts (FAILOVER_ARGS=...), 20 minutes"
-	@echo "make partitions     histories through three nodes whose network is cut; needs root (PARTITION_ARGS=...), 5 minutes"
-	@echo "make cluster-speed  three nodes beside PostgreSQL 15 with two standbys; TPC-H on followers (SPEED_ARGS=...), 10 minutes"
-	@echo "make backups        restores to random seconds and after kill -9, from a folder and S3 (BACKUP_ARGS=...), 25 minutes"
-	@echo "make restore-cases  restores of random schemas, and of damaged locations   RESTORE_CASES=$(RESTORE_CASES)"
-	@echo "make bench-tpcc     TPC-C's transactions on PhantomDB and PostgreSQL 15 (TPCC_ARGS=...), 20 minutes"
-	@echo "make bench-events   43 queries over 10 million events beside DuckDB: quiet, restarted, beside a writer (EVENT_ARGS=...)"
-	@echo "make bench-mixed    TPC-C alone and beside a stream of analytic queries (MIXED_ARGS=...)"
-	@echo "make bench-documents  @> over a million jsonb documents with a GIN index, beside PostgreSQL 15 (DOCUMENT_ARGS=...)"
-	@echo "make columnar-diff  100,000 generated queries from columns and from rows, under changes, DDL and kill -9 (COLUMNAR_ARGS=...)"
-	@echo "make sql-diff       200,000 generated statements and their side effects beside PostgreSQL 15 (SQL_DIFF_ARGS=...)"
-	@echo "make nested-diff    10,000 generated queries inside of queries beside PostgreSQL 15 (NESTED_ARGS=...)"
-	@echo "make dump-diff      the suites' definitions and 10,000 generated expressions through pg_dump, into both servers"
-	@echo "make bad-input      hostile messages, hopeless starts, a flipped bit in each file"
-	@echo "make large-txn      2 and 6 million rows in one transaction under --memory 1GiB"
-	@echo "make online-ddl     indexes on 5 million rows beside writers, and kill -9 in the middle"
-	@echo "make ddl-speed      CREATE TABLE and DROP TABLE beside PostgreSQL 15"
-	@echo "make partition-speed  1,000 partitions, and PL/pgSQL in queries, beside PostgreSQL 15 (PARTITION_SPEED_ARGS=...), 6 minutes"
-	@echo "make regression-page  docs/regression.md from a comparison of PostgreSQL's regression scripts (RESULTS=its JSON)"
-	@echo "make catalog-speed  what clients ask the system catalogs, beside PostgreSQL 15"
-	@echo "make bench-cliffs   queues, counters, temporary tables: garbage beside PostgreSQL 15 (CLIFF_ARGS=...)"
-	@echo "make sagas          10,000 sagas at once, with calls of another system   SAGAS=$(SAGAS)"
-	@echo "make query-memory   20 sessions sort, join and group under --memory 1GiB"
-	@echo "make test-package   the .deb under systemd in a fresh Debian root; needs root (OLDER=a .deb or binary), 5 minutes"
-	@echo "make drivers        driver matrix (downloads the drivers from their registries)"
-	@echo "make protocol-diff  wire messages compared with PostgreSQL 15 (needs its server)"
-	@echo "make kernel-diff    every function on generated inputs, beside PostgreSQL 15 at POSTGRES=$(POSTGRES)"
+	@echo "make t          Rust tests: CRATE=sql-functions T=name, or IN='--test server' T=name"
+	@echo "make sql        SQL suites on a fresh server: FILE=sqllogic/suites/types"
+	@echo "make quick      all programs, unoptimized"
+	@echo "make lint       rustfmt, clippy, ruff and mypy"
+	@echo "tests/README.md lists the parts of make test and the long tests, bench/README.md the benchmarks."
 
 setup: ## only what is missing is installed
 	@scripts/setup.sh
@@ -119,82 +101,91 @@ setup: ## only what is missing is installed
 build: setup
 	$(call RUN_CARGO,build) --bins
 
-package: build
+# --workspace gives the dependencies the same features as in every other build.
+server: setup
+	$(call RUN_CARGO,build) --bin phantomdb
+
+package: server
 	@scripts/setup.sh package
 	packaging/build.sh $(PHANTOMDB) $(DIST)
 
 quick: setup
-	$(call RUN_QUICK,build) --workspace --bins
+	$(call cargo,quick,build) --workspace --bins
 
 t: setup
-	$(call RUN_QUICK,test) $(if $(CRATE),-p $(CRATE) -p features,--workspace) $(IN) -- $(T)
+	$(LARGE_STACK) $(call cargo,quick,test) $(if $(CRATE),-p $(CRATE) -p features,--workspace) $(IN) -- $(T)
 
-sql: quick
-	RUST_MIN_STACK=33554432 $(WITH) -- $(REL)/sqllogic $(FILE)
+sql: BIN = $(call target_dir,quick)/release
+sql: setup
+	$(call cargo,quick,build) --workspace --bin phantomdb --bin sqllogic
+	$(LARGE_STACK) $(SQLLOGIC) --jobs $(JOBS) $(FILE)
 
 env: setup
 	@echo 'export CARGO_TARGET_DIR="$(CARGO_TARGET_DIR)" ROCKSDB_LIB_DIR="$(ROCKSDB_LIB_DIR)" ROCKSDB_STATIC=$(ROCKSDB_STATIC)'
 
-demo: build
+demo: server
 	$(PHANTOMDB) demo
 
-cluster: build
+cluster: server
 	$(PHANTOMDB) demo --nodes 3
 
-lint: setup fmt-check
-	$(call RUN_CARGO,clippy) --all-targets -- -D warnings
+lint: lint-rust lint-scripts
+
+lint-rust: setup fmt-check
+	$(call cargo,ci,clippy) --workspace --all-targets -- -D warnings
+
+lint-scripts:
+	@scripts/setup.sh lint
+	scripts/lint.sh
 
 fmt-check:
 	$(CARGO) fmt --all -- --check
 
-test: ## everything CI runs
-	@echo "make test runs (estimates for 2 cores; the first compile of RocksDB and the dependencies takes 30 minutes more):"
-	@echo "   1 min  rustfmt"
-	@echo "  25 min  clippy and the release build, all targets, warnings are errors"
-	@echo "  25 min  unit, property, golden and model tests of every crate"
-	@echo "   6 min  SQL suites on the built binary, on both executors"
-	@echo "   3 min  smoke: 5 kill -9 rounds, cancelled commits, 10 power cuts and their negative control, bad input, protocol, histories, TPC-C, indexes beside writers, backups, columns against rows"
-	@echo "   5 min  three nodes: failovers of each kind, histories, the SQL suites through a follower's address"
-	@echo "   1 min  applications of Django, SQLAlchemy and Sequelize (from PyPI and npm), ruff and eslint"
-	@echo "   1 min  a dump of PostgreSQL 15 with partitions, inheritance, triggers and views, there and back"
-	@echo "   2 min  generated statements beside PostgreSQL 15"
-	@echo "   1 min  Helm chart, compose files and alert rules: linted, validated, and their nodes started as local processes"
-	@$(MAKE) --no-print-directory lint
-	@$(MAKE) --no-print-directory build
-	@$(MAKE) --no-print-directory test-unit
-	@$(MAKE) --no-print-directory test-sql
-	@$(MAKE) --no-print-directory test-smoke
-	@$(MAKE) --no-print-directory test-cluster
-	@$(MAKE) --no-print-directory test-clients
-	@$(MAKE) --no-print-directory test-dumps
-	@$(MAKE) --no-print-directory test-diff
-	@$(MAKE) --no-print-directory test-deploy
-	@echo "make test: passed"
+test: setup
+	@scripts/setup.sh nextest lint clients deploy
+	@scripts/test.sh $(JOBS) "lint-rust lint-scripts" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)"
+
+test-full:
+	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both
+
+test-build: setup
+	$(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests
+
+test-unit $(NODE_PARTS) $(CLUSTER_PARTS): test-build
+$(NODE_PARTS) $(CLUSTER_PARTS): BIN = $(call target_dir,$(TEST_BUILD))/release
+ifeq ($(TEST_BUILD),quick)
+export $(LARGE_STACK)
+endif
 
 test-unit:
-	RUST_MIN_STACK=33554432 RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh $(call RUN_CARGO,test)
+	@scripts/setup.sh nextest
+	PATH="$(CACHE)/nextest/bin:$$PATH" $(TEST_ENV) $(call cargo,$(TEST_BUILD),nextest run) --workspace --tests $(T)
 
 test-sql:
-	$(WITH) -- $(REL)/sqllogic sqllogic/suites
-	$(WITH) -- $(REL)/sqllogic --options "-c phantom.executor=relational" sqllogic/suites
-	$(WITH) -- $(REL)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
+	$(SQLLOGIC) --jobs $(JOBS) sqllogic/suites
+	$(SQLLOGIC) --jobs $(JOBS) --protocol $(PROTOCOL) --options "-c phantom.executor=relational" sqllogic/suites
+	$(WITH) -- $(BIN)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
 
 test-smoke:
-	$(REL)/system-tests crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
-	$(REL)/system-tests powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
-	$(REL)/system-tests bad-input --binary $(PHANTOMDB)
-	$(WITH) -- $(REL)/system-tests protocol-diff --expected tests/protocol/expected
-	$(REL)/system-tests histories --binary $(PHANTOMDB) --kills 1
-	$(REL)/bench tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
-	$(REL)/system-tests online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
-	$(REL)/system-tests backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
-	$(REL)/system-tests columnar-diff --binary $(PHANTOMDB) --queries 450 --starts 3 --seed 1
+	$(BIN)/system-tests crash-loop --binary $(PHANTOMDB) --rounds 5 --cancels 24
+	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --cuts 10 --negative-control
+	$(BIN)/system-tests bad-input --binary $(PHANTOMDB)
+	$(WITH) -- $(BIN)/system-tests protocol-diff --expected tests/protocol/expected
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) --kills 1
+	$(BIN)/bench tpcc --binary $(PHANTOMDB) --alone --warehouses 2 --percent 2 --terminals 8 --runs 1 --warm-up 0 --seconds 2
+	$(BIN)/system-tests online-ddl --binary $(PHANTOMDB) --rows 100000 --idle-seconds 1 --snapshots 5
+	$(BIN)/system-tests backups --binary $(PHANTOMDB) --parts kills,dropped --rounds 5 --ballast-rows 30000 --dropped-rows 20000
+	$(BIN)/system-tests columnar-diff --binary $(PHANTOMDB) --queries 450 --starts 3 --seed 1
 
-test-cluster:
-	$(REL)/system-tests failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
-	$(REL)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
-	$(REL)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
-	$(WITH) --nodes 3 --through follower -- $(REL)/sqllogic sqllogic/suites
+test-cluster: test-failover test-follower
+
+test-failover:
+	$(BIN)/system-tests failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
+	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
+
+test-follower:
+	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites
 
 test-clients:
 	@scripts/setup.sh clients
@@ -202,12 +193,12 @@ test-clients:
 
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin
-FAMILIES := $(WITH) -- python3 -B clients/psql/families.py
-DEFINITIONS = $(REL)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
+FAMILIES  = $(WITH) -- python3 -B clients/psql/families.py
+DEFINITIONS = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
   --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
-	$(REL)/with-server -- sh -c '$(FAMILIES) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
+	$(BIN)/with-server -- sh -c '$(FAMILIES) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
 	$(DEFINITIONS) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt
 else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
 	$(FAMILIES)
@@ -217,8 +208,8 @@ endif
 
 test-diff:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
-	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
-	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
 else
 	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
 endif
@@ -227,6 +218,10 @@ test-deploy:
 	@scripts/setup.sh deploy
 	k8s/test/run.sh $(PHANTOMDB)
 
+test-docs:
+	@scripts/setup.sh clients
+	docs/test/run.sh $(PHANTOMDB)
+
 test-package: package
 	@scripts/setup.sh test-package
 	packaging/test/run.sh $(PHANTOMDB) $(DIST) $(OLDER)
@@ -234,95 +229,94 @@ test-package: package
 bench: bench-pgbench bench-tpch
 
 bench-pgbench: build
-	$(REL)/bench pgbench --binary $(PHANTOMDB) $(BENCH_ARGS)
+	$(BIN)/bench pgbench --binary $(PHANTOMDB) $(BENCH_ARGS)
 
 bench-tpch: build
-	$(REL)/bench tpch --binary $(PHANTOMDB) $(TPCH_ARGS)
+	$(BIN)/bench tpch --binary $(PHANTOMDB) $(TPCH_ARGS)
 
 bench-tpcc: build
-	$(REL)/bench tpcc --binary $(PHANTOMDB) $(TPCC_ARGS)
+	$(BIN)/bench tpcc --binary $(PHANTOMDB) $(TPCC_ARGS)
 
 bench-events: build
-	$(REL)/bench events --binary $(PHANTOMDB) $(EVENT_ARGS)
+	$(BIN)/bench events --binary $(PHANTOMDB) $(EVENT_ARGS)
 
 bench-mixed: build
-	$(REL)/bench mixed --binary $(PHANTOMDB) $(MIXED_ARGS)
+	$(BIN)/bench mixed --binary $(PHANTOMDB) $(MIXED_ARGS)
 
 bench-documents: build
-	$(REL)/bench documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
+	$(BIN)/bench documents --binary $(PHANTOMDB) $(DOCUMENT_ARGS)
 
 columnar-diff: build
-	$(REL)/system-tests columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
+	$(BIN)/system-tests columnar-diff --binary $(PHANTOMDB) $(COLUMNAR_ARGS)
 
 sql-diff: build
-	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
 
 dump-diff: build
 	$(DEFINITIONS) --expressions 10000 sqllogic/suites
 
 nested-diff: build
-	$(REL)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
+	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
 
 bench-cliffs: build
-	$(REL)/bench cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)
+	$(BIN)/bench cliffs --binary $(PHANTOMDB) $(CLIFF_ARGS)
 
 crash-loop: build
-	$(REL)/system-tests crash-loop --binary $(PHANTOMDB) --rounds $(ROUNDS) --cancels $(CANCELS)
+	$(BIN)/system-tests crash-loop --binary $(PHANTOMDB) --rounds $(ROUNDS) --cancels $(CANCELS)
 
 powercut: build
-	$(REL)/system-tests powercut --binary $(PHANTOMDB) --cuts $(CUTS) --negative-control
+	$(BIN)/system-tests powercut --binary $(PHANTOMDB) --cuts $(CUTS) --negative-control
 
 histories: build
-	$(REL)/system-tests histories --binary $(PHANTOMDB) $(HISTORY_ARGS)
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) $(HISTORY_ARGS)
 
 failover: build
-	$(REL)/system-tests failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
+	$(BIN)/system-tests failover --binary $(PHANTOMDB) $(FAILOVER_ARGS)
 
 partitions: build
-	$(REL)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 $(PARTITION_ARGS)
 
 cluster-speed: build
-	$(REL)/bench cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
+	$(BIN)/bench cluster-speed --binary $(PHANTOMDB) $(SPEED_ARGS)
 
 backups: build
 	@scripts/setup.sh backups
-	PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/phantomdb/minio/bin" $(REL)/system-tests backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
+	PATH="$$PATH:$(CACHE)/minio/bin" $(BIN)/system-tests backups --binary $(PHANTOMDB) $(BACKUP_ARGS)
 
 restore-cases: setup
-	RESTORES=$(RESTORE_CASES) RUST_MIN_STACK=33554432 RUSTC_WRAPPER=$(CURDIR)/scripts/test-rustc.sh \
-	  $(call RUN_CARGO,test) --test server -- --nocapture random_restores
+	RESTORES=$(RESTORE_CASES) $(TEST_ENV) $(call RUN_CARGO,test) --test server -- --nocapture random_restores
 
 bad-input: build
-	$(REL)/system-tests bad-input --binary $(PHANTOMDB)
+	$(BIN)/system-tests bad-input --binary $(PHANTOMDB)
 
 large-txn: build
-	$(REL)/system-tests large-txn --binary $(PHANTOMDB)
+	$(BIN)/system-tests large-txn --binary $(PHANTOMDB)
 
 online-ddl: build
-	$(REL)/system-tests online-ddl --binary $(PHANTOMDB)
+	$(BIN)/system-tests online-ddl --binary $(PHANTOMDB)
 
 ddl-speed: build
-	$(REL)/bench ddl-speed --binary $(PHANTOMDB)
+	$(BIN)/bench ddl-speed --binary $(PHANTOMDB)
 
 partition-speed: build
-	$(REL)/bench partition-speed --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
+	$(BIN)/bench partition-speed --binary $(PHANTOMDB) $(PARTITION_SPEED_ARGS)
 
 regression-page:
 	page=$$(python3 scripts/regression.py $(RESULTS)) && printf '%s\n' "$$page" > docs/regression.md
 
 catalog-speed: build
-	$(REL)/bench catalog-speed --binary $(PHANTOMDB)
+	$(BIN)/bench catalog-speed --binary $(PHANTOMDB)
 
 sagas: build
-	$(REL)/system-tests sagas --binary $(PHANTOMDB) --sagas $(SAGAS)
+	$(BIN)/system-tests sagas --binary $(PHANTOMDB) --sagas $(SAGAS)
 
 query-memory: build
-	$(REL)/system-tests query-memory --binary $(PHANTOMDB)
+	$(BIN)/system-tests query-memory --binary $(PHANTOMDB)
 
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
 	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
-	PHANTOM_SEEDS=$(LIVES) $(call RUN_CARGO,test) --lib -- --nocapture testing::lives testing::crashes
+	PHANTOM_SEEDS=$(LIVES) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::lives testing::crashes
 
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
@@ -341,7 +335,7 @@ drivers: build
 	$(WITH) --secure -- clients/run.sh
 
 kernel-diff: build
-	$(WITH) -- $(REL)/kernel-diff --postgres $(POSTGRES) --inputs $(INPUTS) --accepted sqllogic/kernels/accepted.txt
+	$(WITH) -- $(BIN)/kernel-diff --postgres $(POSTGRES) --inputs $(INPUTS) --accepted sqllogic/kernels/accepted.txt
 
 protocol-diff: build
-	$(WITH) -- $(REL)/system-tests protocol-diff --postgres
+	$(WITH) -- $(BIN)/system-tests protocol-diff --postgres

@@ -37,9 +37,8 @@ apart() {
         env PGDATABASE=application "$@"
 }
 lint() {
-    cd "$here" && "$cache/venv/bin/ruff" check -q --no-cache --config ruff.toml . ../scripts &&
-        "$cache/node/node_modules/.bin/eslint" --config "$cache/node/eslint.config.mjs" . &&
-        rustfmt --check ./*/src/main.rs && echo "ruff, eslint, rustfmt"
+    cd "$here" && "$cache/node/node_modules/.bin/eslint" --config "$cache/node/eslint.config.mjs" . &&
+        rustfmt --check ./*/src/main.rs && echo "eslint, rustfmt"
 }
 
 one() {
@@ -57,7 +56,7 @@ one() {
         diesel) apart CARGO_TARGET_DIR="$cache/diesel" cargo run -q --manifest-path "$here/diesel/Cargo.toml" ;;
         prisma) node_ready prisma && (cd "$cache/prisma" && apart node main.mjs) ;;
         tools) python3 "$here/psql/tools.py" ;;
-        lint) python_ready && node_ready node && (lint) ;;
+        lint) node_ready node && (lint) ;;
         *) echo "unknown driver $1"; return 1 ;;
     esac
 }

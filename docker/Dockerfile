@@ -2,7 +2,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN CARGO_TARGET_DIR=/target make build
+RUN CARGO_TARGET_DIR=/target make server
 
 FROM debian:bookworm-slim
 # The C++ runtime is RocksDB's; curl is for the health check, the certificates for object stores.

@@ -1,5 +1,6 @@
 """Prints the licences and notices of the crates that are linked into phantomdb, from their own files. build.sh calls it."""
 
+import io
 import json
 import os
 import re
@@ -7,7 +8,7 @@ import subprocess
 import sys
 from collections import defaultdict
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 Package = dict[str, Any]
 
@@ -60,7 +61,7 @@ def texts(package: Package) -> dict[str, str]:
 
 
 def main() -> None:
-    sys.stdout.reconfigure(encoding="utf-8")
+    cast(io.TextIOWrapper, sys.stdout).reconfigure(encoding="utf-8")
     users: dict[str, list[str]] = defaultdict(list)
     print(HEAD)
     for package in linked():

@@ -49,7 +49,7 @@ mkdir -p "$work"
 echo "rocksdb: compiling, about 3 minutes on 2 cores"
 # The longest first, two at a time: each takes up to 3 GiB.
 # shellcheck disable=SC2086  # a list of words on purpose
-printf '%s\n' db utilities table rest |
+printf '%s\n' db rest utilities table |
     xargs -P 2 -I '{}' "${CXX:-c++}" $flags -c "$work/{}.cc" -o "$work/{}.o"
 ar crs "$work/librocksdb.a" "$work"/*.o
 mv "$work/librocksdb.a" "$ROCKSDB_LIB_DIR/librocksdb.a"

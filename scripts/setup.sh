@@ -1,8 +1,11 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# With the argument `clients`, also what the applications in clients/ run on; with `deploy`, what k8s/test runs on; with
-# `package`, `test-package` and `backups`, the tools of those targets.
+# Each argument adds the tools of one job: nextest, lint, clients, deploy, package, test-package, backups.
 set -eu
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
+jobs=" $* "
+wants() { case $jobs in *" $1 "*) ;; *) return 1 ;; esac; }
 
 missing=""
 # libclang-cpp.so is another library: it comes with LLVM's own tools and does not serve bindgen.
@@ -25,32 +28,43 @@ esac
 have_libclang || missing="$missing libclang-dev"           # RocksDB's bindings are generated from its header
 command -v c++ >/dev/null 2>&1 || missing="$missing g++"    # RocksDB itself
 command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
-if [ "${1:-}" = clients ] || [ "${1:-}" = deploy ] || [ "${1:-}" = backups ]; then
+if wants lint || wants clients || wants deploy || wants backups; then
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
 fi
-if [ "${1:-}" = deploy ]; then
+if wants deploy; then
     command -v openssl >/dev/null 2>&1 || missing="$missing openssl"
 fi
-if [ "${1:-}" = clients ]; then
+if wants clients; then
     command -v npm >/dev/null 2>&1 || missing="$missing nodejs npm"
     command -v pg_config >/dev/null 2>&1 || missing="$missing libpq-dev"
 fi
-if [ "${1:-}" = package ]; then
+if wants package; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"
     command -v python3 >/dev/null 2>&1 || missing="$missing python3"
 fi
-if [ "${1:-}" = test-package ]; then
+if wants test-package; then
     command -v debootstrap >/dev/null 2>&1 || missing="$missing debootstrap"
 fi
-if [ "${1:-}" = backups ]; then
+if wants backups; then
     [ -x /usr/lib/postgresql/15/bin/pgbench ] || missing="$missing postgresql-15"
-    minio=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/minio
+    minio=$cache/minio
     if ! command -v minio >/dev/null 2>&1 && [ ! -x "$minio/bin/minio" ]; then
         if command -v micromamba >/dev/null 2>&1; then
             micromamba create -q -y -p "$minio" --override-channels -c conda-forge minio-server
         else
             echo "setup: --store s3 needs minio; install it, or micromamba, which then fetches it" >&2
         fi
+    fi
+fi
+if wants nextest && [ ! -x "$cache/nextest/bin/cargo-nextest" ]; then
+    # Pinned: it must support Cargo's separate build directory.
+    version=0.9.132
+    if command -v micromamba >/dev/null 2>&1; then
+        micromamba create -q -y -p "$cache/nextest" --override-channels -c conda-forge "cargo-nextest=$version"
+    else
+        echo "setup: compiling cargo-nextest, once; with micromamba installed it would be downloaded instead"
+        cargo install --quiet --locked --root "$cache/nextest" --target-dir "$cache/nextest/build" "cargo-nextest@$version"
+        rm -rf "$cache/nextest/build"
     fi
 fi
 

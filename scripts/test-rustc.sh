@@ -1,10 +1,11 @@
 #!/bin/sh
-# Cargo's RUSTC_WRAPPER for `make test-unit`: large test programs are compiled without optimization. What they link stays as the
-# release build has it, which no profile of Cargo can say. Optimizing them takes far longer than their tests run; not so the
-# unit tests of `sql`, which crash a million sagas.
+# Cargo's RUSTC_WRAPPER for `make test`. It compiles test programs without optimization, while the libraries that they link
+# keep their settings; no Cargo profile can express that. Optimizing these programs takes far longer than running them.
+case ${CARGO_PKG_NAME:-} in
+    # Their tests are simulations and model checks, which do need the speed.
+    storage | cluster | txn | schedules | backup | sql-saga) exec "$@" ;;
+esac
 case " $* " in
-*" sql/tests/main.rs "* | *" --crate-name sql_"*" --test "* | *" --crate-name server "*" --test "*)
-    exec "$@" -C opt-level=0 -C debug-assertions=off -C debuginfo=0
-    ;;
+    *" --test "*) exec "$@" -C opt-level=0 -C debug-assertions=off -C debuginfo=0 ;;
 esac
 exec "$@"

@@ -1,4 +1,4 @@
-"""Runs queries in DuckDB or DataFusion for `tpch` and `analytics`: one line of JSON in, one out.
+"""Runs queries in DuckDB or DataFusion for `bench tpch` and `bench events`: one line of JSON in, one out.
 
 peer.py duckdb|datafusion DIRECTORY-OF-PARQUET-FILES
 peer.py duckdb FILE-IN-COPY'S-TEXT-FORM SCHEMA-FILE
@@ -10,11 +10,15 @@ import json
 import os
 import sys
 import time
+from collections.abc import Callable
+
+Rows = list[tuple[object, ...]]
+Peer = Callable[[str], Rows]
 
 TABLES = "region nation part supplier partsupp customer orders lineitem".split()
 
 
-def duckdb_file(rows, schema):
+def duckdb_file(rows: str, schema: str) -> str:
     """The table as a database in DuckDB's own format, kept beside its rows. No query needs the key's index."""
     import duckdb
 
@@ -30,7 +34,7 @@ def duckdb_file(rows, schema):
     return path
 
 
-def duckdb_peer(data, schema=None):
+def duckdb_peer(data: str, schema: str | None = None) -> Peer:
     import duckdb
 
     connection = duckdb.connect(duckdb_file(data, schema), read_only=True) if schema else duckdb.connect()
@@ -40,7 +44,7 @@ def duckdb_peer(data, schema=None):
     return lambda sql: connection.execute(sql).fetchall()
 
 
-def datafusion_peer(directory):
+def datafusion_peer(directory: str) -> Peer:
     import datafusion
 
     config = datafusion.SessionConfig().with_target_partitions(os.cpu_count())
@@ -48,24 +52,25 @@ def datafusion_peer(directory):
     for table in TABLES:
         context.register_parquet(table, f"{directory}/{table}.parquet")
 
-    def run(sql):
-        rows = []
+    def run(sql: str) -> Rows:
+        rows: Rows = []
         for batch in context.sql(sql).collect():
             columns = [column.to_pylist() for column in batch.columns]
-            rows.extend(zip(*columns))
+            rows.extend(zip(*columns, strict=True))
         return rows
 
     return run
 
 
-def text(value):
+def text(value: object) -> str | None:
     if isinstance(value, bool):
         return "t" if value else "f"
     return None if value is None else str(value)
 
 
-def main():
-    run = {"duckdb": duckdb_peer, "datafusion": datafusion_peer}[sys.argv[1]](*sys.argv[2:])
+def main() -> None:
+    peers: dict[str, Callable[..., Peer]] = {"duckdb": duckdb_peer, "datafusion": datafusion_peer}
+    run = peers[sys.argv[1]](*sys.argv[2:])
     print(json.dumps({"ms": 0, "rows": []}), flush=True)
     for line in sys.stdin:
         try:

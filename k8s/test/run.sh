@@ -26,5 +26,4 @@ fi
 "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv"
 "$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/requirements.txt"
 
-"$cache/venv/bin/ruff" check -q --no-cache "$here"
 exec "$cache/venv/bin/python" -B "$here/main.py" "$@"

@@ -1,0 +1,18 @@
+#!/bin/sh
+# `make lint-scripts`: ruff on all Python files, mypy on those that are not tests, and a check of the build profiles.
+set -eu
+cd "$(dirname "$0")/.."
+venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
+"$venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$venv"
+"$venv/bin/pip" install -q --disable-pip-version-check -r scripts/requirements.txt
+
+"$venv/bin/ruff" check -q --no-cache .
+# The benchmarks install their peers, DuckDB and DataFusion, only when they run.
+"$venv/bin/mypy" --strict --ignore-missing-imports --cache-dir "$venv/cache" bench packaging scripts
+
+# A crate that a profile omits would be fully optimized after every edit.
+for package in $(cargo tree --workspace --depth 0 | cut -d' ' -f1); do
+    for profile in scripts/ci.toml scripts/quick.toml; do
+        grep -q "^$package\.opt-level" "$profile" || { echo "$profile: add an opt-level for $package" >&2; exit 1; }
+    done
+done

@@ -1,0 +1,44 @@
+#!/bin/sh
+# Runs the parts of `make test`: test.sh JOBS GROUP...
+#
+# A group is a list of make targets. Groups run in order, and up to JOBS parts of a group run concurrently. Only a failure
+# of test-build stops the run early. Each part writes to its own log; the logs of failed parts are printed at the end.
+set -eu
+logs=target/test-logs
+
+# Runs one part and prints its result and its time.
+if [ "$1" = --part ]; then
+    part=$2 began=$(date +%s) result=FAIL built=--assume-old=test-build
+    [ "$part" != test-build ] || built=
+    if make --no-print-directory --assume-old=setup $built "$part" >"$logs/$part.log" 2>&1; then
+        result=ok
+        touch "$logs/$part.passed"
+    fi
+    printf '%-4s  %-14s %5d s\n' "$result" "$part" $(($(date +%s) - began))
+    sed -En 's/^ *((SLOW \[ |Summary \[|test-[a-z]+: skipped).*)/        \1/p' "$logs/$part.log"
+    exit
+fi
+
+jobs=$1
+shift
+rm -rf "$logs"
+mkdir -p "$logs"
+echo "make test: each part writes to $logs/PART.log; the first run also compiles the dependencies"
+began=$(date +%s) failed=
+for group; do
+    echo "run   $group"
+    echo "$group" | xargs -n 1 -P "$jobs" "$0" --part
+    for part in $group; do
+        [ -e "$logs/$part.passed" ] || failed="$failed $part"
+    done
+    case $failed in *test-build*) break ;; esac
+done
+
+for part in $failed; do
+    printf '\n==== make %s (%s, without the tests that passed)\n' "$part" "$logs/$part.log"
+    sed -E '/^(ok  | *(PASS \[|Compiling |Checking ))/d' "$logs/$part.log"
+done
+seconds=$(($(date +%s) - began))
+elapsed="$((seconds / 60)) min $((seconds % 60)) s"
+[ -z "$failed" ] || { echo "make test: FAILED after $elapsed:$failed"; exit 1; }
+echo "make test: passed in $elapsed"
