@@ -11,7 +11,7 @@ venv=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/lint
 "$venv/bin/mypy" --strict --ignore-missing-imports --cache-dir "$venv/cache" bench packaging scripts
 
 # A crate that a profile omits would be fully optimized after every edit.
-for package in $(cargo tree --workspace --depth 0 | cut -d' ' -f1); do
+for package in $(cargo tree --quiet --workspace --edges normal --depth 0 | cut -d' ' -f1); do
     for profile in scripts/ci.toml scripts/quick.toml; do
         grep -q "^$package\.opt-level" "$profile" || { echo "$profile: add an opt-level for $package" >&2; exit 1; }
     done
