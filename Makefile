@@ -48,7 +48,8 @@ CANCELS    ?= 2000
 CUTS       ?= 1000
 SEEDS      ?= 500
 CLUSTERS   ?= 1000
-LIVES      ?= 1000
+# LIVES is an alias.
+RESTARTS   ?= $(or $(LIVES),1000)
 CASES      ?= 100000
 BENCH_ARGS ?=
 TPCH_ARGS  ?=
@@ -63,8 +64,8 @@ HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
 SPEED_ARGS ?=
-BACKUP_ARGS ?= --store folder,s3 --missing-limit 5
-# PostgreSQL 15, made by `initdb --locale=C`: the judge of `make kernel-diff`.
+BACKUP_ARGS ?= --store directory,s3 --missing-limit 5
+# PostgreSQL 15, made by `initdb --locale=C`: the reference of `make kernel-diff`.
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
 RESTORE_CASES ?= 500
@@ -193,15 +194,15 @@ test-clients:
 
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin
-FAMILIES  = $(WITH) -- python3 -B clients/psql/families.py
-DEFINITIONS = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
+PARTITION_DUMP = $(WITH) -- python3 -B clients/psql/families.py
+SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
   --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
-	$(BIN)/with-server -- sh -c '$(FAMILIES) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
-	$(DEFINITIONS) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt
+	$(BIN)/with-server -- sh -c '$(PARTITION_DUMP) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
+	$(SCHEMA_DUMP) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt
 else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
-	$(FAMILIES)
+	$(PARTITION_DUMP)
 else
 	@echo "test-dumps: skipped, $(PG_BIN)/pg_dump is not installed"
 endif
@@ -253,7 +254,7 @@ sql-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
 
 dump-diff: build
-	$(DEFINITIONS) --expressions 10000 sqllogic/suites
+	$(SCHEMA_DUMP) --expressions 10000 sqllogic/suites
 
 nested-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested $(NESTED_ARGS)
@@ -316,7 +317,7 @@ query-memory: build
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
 	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
-	PHANTOM_SEEDS=$(LIVES) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::lives testing::crashes
+	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::lives testing::crashes
 
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture

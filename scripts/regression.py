@@ -4,7 +4,7 @@
     regression.py RESULTS.json > docs/regression.md
 
 The JSON has counts (`n`, `same`, `skipped`) under `total`, by file under `files` and by kind of statement under `kinds`. Each of
-its `diffs` has `file`, `kind`, and the answers `ref` (PostgreSQL's) and `test` (ours) as [SQLSTATE, output, messages].
+its `diffs` has `file`, `kind`, and the results `ref` (PostgreSQL's) and `test` (ours) as [SQLSTATE, output, messages].
 Nothing of the scripts' text gets into the page: causes are made of kinds of statements and of this server's own messages.
 """
 import json
@@ -61,11 +61,11 @@ def cause(difference: Difference, is_disturbed: bool) -> str:
     if ours == theirs:
         return f"other result of {kind}"
     if ours == SUCCESS:
-        return f"{kind} succeeds, PostgreSQL refuses it"
+        return f"{kind} succeeds, PostgreSQL rejects it"
     if ours == "42601":
         return f"syntax of {kind} not read"
     if not re.fullmatch(r"[0-9][0-9A-Z]{4}|(P0|XX)[0-9]{3}", ours):
-        return f"no answer to {kind} in time"
+        return f"no response to {kind} in time"
     return f"{kind} fails with {ours}" if theirs == SUCCESS else f"other SQLSTATE of {kind}"
 
 
@@ -92,11 +92,11 @@ def share(*counts: Counts) -> str:
 
 def row(file: str, counts: Counts, causes: Counter[str]) -> str:
     own = [(text, n) for text, n in causes.most_common() if text != FOLLOWS]
-    told = [f"{text} ({n})" for text, n in own[:CAUSES_A_FILE]]
+    listed = [f"{text} ({n})" for text, n in own[:CAUSES_A_FILE]]
     if rest := sum(n for _, n in own[CAUSES_A_FILE:]):
-        told.append(f"others ({rest})")
+        listed.append(f"others ({rest})")
     name = file.removesuffix(".sql")
-    return f"| `{name}` | {compared(counts):,} | {share(counts)} | {causes[FOLLOWS] or ''} | {'; '.join(told)} |"
+    return f"| `{name}` | {compared(counts):,} | {share(counts)} | {causes[FOLLOWS] or ''} | {'; '.join(listed)} |"
 
 
 def page(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], differences: list[Difference]) -> str:
@@ -116,10 +116,10 @@ def page(total: Counts, files: dict[str, Counts], kinds: dict[str, Counts], diff
         f"| without `EXPLAIN` and `\\d` | {sum(map(compared, plain)):,} | {share(*plain)} |",
         f"| all | {compared(total):,} | {share(total)} |",
         "",
-        f"Not counted: {total.get('skipped', 0)} statements that need C functions or locales, or whose answer varies there.",
+        f"Not counted: {total.get('skipped', 0)} statements that need C functions or locales, or whose result varies there.",
         "",
         "## Most frequent causes",
-        "Causes are told from this server's answer. A difference counts as following from an earlier one if an object is",
+        "Causes are derived from this server's result. A difference counts as following from an earlier one if an object is",
         "missing or in the way, or the transaction has failed, after a statement of the same script succeeded on one server",
         "only. Other results may follow from an earlier difference too. [limits.md](limits.md) lists what is not built.",
         "",

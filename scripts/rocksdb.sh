@@ -1,16 +1,16 @@
 #!/bin/sh
 # Compiles RocksDB, from the sources that its crate brings, into $ROCKSDB_LIB_DIR/librocksdb.a, unless it is there.
 #
-# The crate's own build takes each of 340 files by itself, and nearly all of that time goes into reading the same
-# headers again: an hour of processor time. Here four files include the others, as RocksDB's own `make unity.a`
-# has it: five minutes. A plain `cargo build`, without ROCKSDB_LIB_DIR, still works the crate's way.
+# The crate's own build takes each of 340 files by itself, and nearly all of that time goes into reading the same headers
+# again: an hour of CPU time. Here four files include the others, as RocksDB's own `make unity.a` has it: five minutes. A
+# plain `cargo build`, without ROCKSDB_LIB_DIR, still works the crate's way.
 set -eu
 : "${ROCKSDB_LIB_DIR:?is where the library goes; the Makefile sets it}"
 [ -e "$ROCKSDB_LIB_DIR/librocksdb.a" ] && exit 0
 
 cd "$(dirname "$0")/.."
 cargo fetch --locked --quiet
-# The folder of a crate's sources, of the version that Cargo.lock names.
+# The directory of a crate's sources, of the version that Cargo.lock names.
 crate() {
     cargo metadata --format-version 1 --locked --offline |
         grep -o "\"manifest_path\":\"[^\"]*/$1-[0-9][^\"]*/Cargo.toml\"" | head -n 1 |

@@ -1,4 +1,4 @@
--- What clients ask the system catalogs: the shapes of psql, pg_dump, drivers and object mappers, in words of our own.
+-- What clients ask the system catalogs: the shapes of psql, pg_dump, drivers and ORMs, in words of our own.
 -- A comment with `@` and a name starts a query; :rel, :owner and :type stand for the OIDs of item_1, owner_1 and state_1.
 
 -- @ psql: a relation by its name
@@ -122,13 +122,13 @@ SELECT result.table_name, result.column_name, result.key_seq, result.pk_name FRO
   WHERE n.nspname = 'public' AND ct.relname = 'item_1' AND i.indisprimary) result
 WHERE result.a_attnum = (result.keys).x ORDER BY result.table_name, result.pk_name, result.key_seq;
 
--- @ mapper: does a table exist
+-- @ ORM: does a table exist
 SELECT pg_catalog.pg_class.relname FROM pg_catalog.pg_class
 JOIN pg_catalog.pg_namespace ON pg_catalog.pg_namespace.oid = pg_catalog.pg_class.relnamespace
 WHERE pg_catalog.pg_class.relname = 'item_1' AND pg_catalog.pg_class.relkind = ANY (ARRAY['r', 'p', 'f', 'v', 'm'])
   AND pg_catalog.pg_table_is_visible(pg_catalog.pg_class.oid) AND pg_catalog.pg_namespace.nspname <> 'pg_catalog';
 
--- @ mapper: columns with comments
+-- @ ORM: columns with comments
 SELECT a.attname AS name, pg_catalog.format_type(a.atttypid, a.atttypmod) AS format_type,
   (SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid) FROM pg_catalog.pg_attrdef d
    WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum AND a.atthasdef) AS dflt,
@@ -140,7 +140,7 @@ JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind = ANY (ARRAY['r', 'p', 'f', 'v', 'm']) AND pg_catalog.pg_table_is_visible(c.oid) AND c.relname IN ('item_1')
 ORDER BY c.relname, a.attnum;
 
--- @ mapper: constraints with their columns
+-- @ ORM: constraints with their columns
 SELECT c.conname, ARRAY(
     SELECT attname FROM unnest(c.conkey) WITH ORDINALITY cols(colid, arridx)
     JOIN pg_attribute ca ON cols.colid = ca.attnum WHERE ca.attrelid = c.conrelid ORDER BY cols.arridx),
@@ -150,7 +150,7 @@ SELECT c.conname, ARRAY(
 FROM pg_constraint c JOIN pg_class cl ON c.conrelid = cl.oid
 WHERE cl.relname = 'item_1' AND pg_catalog.pg_table_is_visible(cl.oid);
 
--- @ mapper: indexes with their columns
+-- @ ORM: indexes with their columns
 SELECT indexname, array_agg(attname ORDER BY arridx), indisunique, indisprimary, amname FROM (
   SELECT c2.relname AS indexname, idx.*, attr.attname, am.amname FROM (
     SELECT *, unnest(i.indkey) AS key, generate_subscripts(i.indkey, 1) AS arridx FROM pg_index i) idx
@@ -160,14 +160,14 @@ SELECT indexname, array_agg(attname ORDER BY arridx), indisunique, indisprimary,
   WHERE c.relname = 'item_1' AND pg_catalog.pg_table_is_visible(c.oid)) s2
 GROUP BY indexname, indisunique, indisprimary, amname;
 
--- @ mapper: enums
+-- @ ORM: enums
 SELECT t.typname AS name, pg_catalog.pg_type_is_visible(t.oid) AS visible, n.nspname AS schema, lbl.labels
 FROM pg_catalog.pg_type t JOIN pg_catalog.pg_namespace n ON n.oid = t.typnamespace
 LEFT OUTER JOIN (SELECT e.enumtypid, array_agg(CAST(e.enumlabel AS text) ORDER BY e.enumsortorder) AS labels
                  FROM pg_catalog.pg_enum e GROUP BY e.enumtypid) lbl ON t.oid = lbl.enumtypid
 WHERE t.typtype = 'e' AND n.nspname = 'public' ORDER BY n.nspname, t.typname;
 
--- @ mapper: all types of a new connection
+-- @ ORM: all types of a new connection
 SELECT t.oid, t.typname, t.typelem, t.typdelim, t.typinput, r.rngsubtype, t.typtype, t.typbasetype
 FROM pg_type AS t LEFT JOIN pg_range AS r ON t.oid = r.rngtypid
 WHERE t.typname IN ('int2', 'int4', 'int8', 'text', 'json', 'jsonb', 'uuid', 'numeric') OR t.typtype IN ('r', 'e', 'd')

@@ -1,4 +1,4 @@
-//! Processor time of a process tree, from `/proc/PID/stat`.
+//! CPU time of a process tree, from `/proc/PID/stat`.
 
 use std::collections::HashMap;
 use std::fs;

@@ -31,7 +31,7 @@ pub enum Protocol {
     Prepared,
 }
 
-/// One measurement's conditions.
+/// One measurement's parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Cell {
     /// What runs.

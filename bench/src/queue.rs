@@ -13,7 +13,7 @@ const BACKLOG: u32 = 1_000;
 /// Jobs that are added at once.
 const ADDED: u32 = 10;
 const MINUTE: Duration = Duration::from_secs(60);
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The table `jobs` on a server, and how it is used.
 pub struct Queue<'t> {
@@ -40,7 +40,7 @@ pub struct Minute {
 impl Queue<'_> {
     /// Makes the table with an access method, and fills it.
     pub fn create(&self, method: &str) -> Result<(), WireError> {
-        let mut client = Wire::connect(self.target, PATIENCE)?;
+        let mut client = Wire::connect(self.target, TIMEOUT)?;
         client.simple(&format!(
             "CREATE TABLE jobs (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload text) USING {method}"
         ))?;
@@ -62,8 +62,8 @@ impl Queue<'_> {
         })?;
         waits.sort();
         let part = |percent: usize| waits.get(waits.len() * percent / 100).copied().ok_or("no job was taken");
-        let size = Wire::connect(self.target, PATIENCE)?.simple("SELECT pg_total_relation_size('jobs')")?;
-        let size = size.first().and_then(|answer| answer.rows.first()?.first()?.clone());
+        let size = Wire::connect(self.target, TIMEOUT)?.simple("SELECT pg_total_relation_size('jobs')")?;
+        let size = size.first().and_then(|result| result.rows.first()?.first()?.clone());
         Ok(Minute {
             taken: waits.len() as f64 / MINUTE.as_secs_f64(),
             speed: waits.len() as f64 / waits.iter().sum::<Duration>().as_secs_f64(),
@@ -73,7 +73,7 @@ impl Queue<'_> {
         })
     }
 
-    /// Sends a statement at fixed moments of the minute; how long those took that found a row to change.
+    /// Sends a statement at fixed times of the minute; how long those took that found a row to change.
     fn repeat(
         &self,
         statement: &str,
@@ -81,11 +81,11 @@ impl Queue<'_> {
         mut due: Instant,
         every: Duration,
     ) -> Result<Vec<Duration>, WireError> {
-        let (mut client, mut waits) = (Wire::connect(self.target, PATIENCE)?, vec![]);
+        let (mut client, mut waits) = (Wire::connect(self.target, TIMEOUT)?, vec![]);
         while due.max(Instant::now()) < began + MINUTE {
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
             let sent = Instant::now();
-            if client.simple(statement)?.last().is_some_and(|answer| answer.tag != "DELETE 0") {
+            if client.simple(statement)?.last().is_some_and(|result| result.tag != "DELETE 0") {
                 waits.push(sent.elapsed());
             }
             due += every;

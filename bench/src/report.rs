@@ -13,7 +13,7 @@ pub struct Run {
     pub tps: f64,
     /// Average latency in milliseconds.
     pub latency_ms: f64,
-    /// Server processor time per transaction in microseconds, the whole process tree.
+    /// Server CPU time per transaction in microseconds, the whole process tree.
     pub cpu_us: f64,
     /// Transactions done.
     pub transactions: u64,
@@ -24,7 +24,7 @@ pub struct Run {
 /// Both servers in one cell. The first is the one that ratios are about.
 #[derive(Debug, Clone, Serialize)]
 pub struct Row {
-    /// Conditions.
+    /// The parameters.
     #[serde(flatten)]
     pub cell: Cell,
     /// Runs of the server under test.
@@ -58,7 +58,7 @@ pub fn median<T>(runs: &[T], field: impl Fn(&T) -> f64) -> f64 {
     }
 }
 
-/// A line of a report, at once: a run that is cut short has told what it found so far.
+/// A line of a report, at once: a run that is cut short has printed what it found so far.
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub fn say(line: &str) {
     println!("{line}");

@@ -1,4 +1,4 @@
-//! What a cluster costs, in pgbench's transactions a second, always as two sides in turns.
+//! What a cluster costs, in pgbench's transactions a second, always as two sides alternately.
 //!
 //! - [`pairs`] compares one node with an earlier build, three nodes with PostgreSQL and its standbys, and a follower's
 //!   address with the leader's.

@@ -2,13 +2,13 @@
 //!
 //! - [`load`] makes and fills the tables (`bench/tpcc`), [`random`] draws what the specification draws.
 //! - [`new_order`], [`payment`], [`order_status`], [`delivery`] and [`stock_level`] are the transactions, each with its
-//!   statements, its input and its steps. [`terminal`] sends them in the standard mix and tries again when it is told to.
-//! - [`tally`] adds up what terminals saw. [`consistency`] is what must hold at the end.
+//!   statements, its input and its steps. [`terminal`] sends them in the standard mix and retries after a retryable error.
+//! - [`stats`] adds up what terminals saw. [`consistency`] is what must hold at the end.
 //! - `src/commands/tpcc.rs` compares servers.
 //!
-//! Numbers of clauses are those of the specification, revision 5.11. What differs from it: no think time, no pause
-//! between transactions, and deliveries are done at once, not queued; so figures compare servers on one machine and are
-//! no TPC-C results.
+//! Numbers of clauses are those of the specification, revision 5.11. What differs from it: no think time, no pause between
+//! transactions, and deliveries are done at once, not queued; so results compare servers on one machine and are no TPC-C
+//! results.
 
 pub mod consistency;
 pub mod decimal;
@@ -18,8 +18,8 @@ pub mod new_order;
 pub mod order_status;
 pub mod payment;
 pub mod random;
+pub mod stats;
 pub mod stock_level;
-pub mod tally;
 pub mod terminal;
 
 use launcher::wire::Target;
@@ -45,7 +45,7 @@ impl Scale {
 }
 
 /// An error with everything that the server said.
-pub fn told(error: &tokio_postgres::Error) -> String {
+pub fn describe(error: &tokio_postgres::Error) -> String {
     match error.as_db_error() {
         Some(db) => format!("{} ({})", db.message(), db.code().code()),
         None => error.to_string(),
@@ -60,7 +60,7 @@ pub async fn connect(target: &Target) -> Result<Client, tokio_postgres::Error> {
         config.password(password);
     }
     let (client, connection) = config.connect(NoTls).await?;
-    // An error of the connection also reaches whoever waits for an answer on it.
+    // An error of the connection also reaches whoever waits for a response on it.
     tokio::spawn(connection);
     Ok(client)
 }

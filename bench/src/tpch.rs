@@ -1,8 +1,8 @@
-//! TPC-H: the same 22 queries on several engines, in turns, with their rows compared.
+//! TPC-H: the same 22 queries on several engines, alternately, with their rows compared.
 //!
-//! - [`data`] makes the files and loads the servers. [`peer`] is an engine that answers queries.
-//! - [`compare`] tells whether two answers are the same. [`table`] prints times and ratios.
-//! - `src/commands/tpch.rs` puts them together in a [`crate::analytics::contest`]. Queries and tables stand in `bench/tpch`.
+//! - [`data`] makes the files and loads the servers. [`peer`] is an engine that runs queries.
+//! - [`compare`] reports whether two results are the same. [`table`] prints times and ratios.
+//! - `src/commands/tpch.rs` puts them together in a [`crate::analytics::comparison`]. Queries and tables are in `bench/tpch`.
 
 pub mod compare;
 pub mod data;
@@ -33,7 +33,7 @@ macro_rules! queries {
     };
 }
 
-/// All of them, with the parameters that the specification gives for checking answers.
+/// All of them, with the parameters that the specification gives for checking results.
 pub const QUERIES: &[Query] = queries![
     "q01", "q02", "q03", "q04", "q05", "q06", "q07", "q08", "q09", "q10", "q11", "q12", "q13", "q14", "q15",
     "q16", "q17", "q18", "q19", "q20", "q21", "q22"

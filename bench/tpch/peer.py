@@ -19,7 +19,7 @@ TABLES = "region nation part supplier partsupp customer orders lineitem".split()
 
 
 def duckdb_file(rows: str, schema: str) -> str:
-    """The table as a database in DuckDB's own format, kept beside its rows. No query needs the key's index."""
+    """The table as a database in DuckDB's own format, cached beside its rows. No query needs the key's index."""
     import duckdb
 
     path = f"{os.path.splitext(rows)[0]}-{duckdb.__version__}.duckdb"
@@ -77,10 +77,10 @@ def main() -> None:
             began = time.perf_counter()
             rows = run(json.loads(line)["sql"])
             taken = (time.perf_counter() - began) * 1000
-            answer = {"ms": taken, "rows": [[text(value) for value in row] for row in rows]}
-        except Exception as error:  # the query's error is the answer
-            answer = {"error": str(error)}
-        print(json.dumps(answer), flush=True)
+            response = {"ms": taken, "rows": [[text(value) for value in row] for row in rows]}
+        except Exception as error:  # the query's error is the response
+            response = {"error": str(error)}
+        print(json.dumps(response), flush=True)
 
 
 if __name__ == "__main__":

@@ -19,11 +19,11 @@ use crate::{LaunchError, Server, free_port, io_error, last_output};
 /// The counter of statements that a node ran for the leader.
 pub const FOLLOWER_READS: &str = "phantomdb_follower_reads_total";
 
-/// How long a node may take to start, and a cluster to be whole again.
-const WHOLE_LIMIT: Duration = Duration::from_secs(120);
-/// How long a node may take to end after SIGTERM: several times what it promises.
-const STOP_LIMIT: Duration = Duration::from_secs(60);
-/// How often nodes are asked while somebody waits for them; each question costs them time.
+/// How long a node may take to start, and a cluster to be healthy again.
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a node may take to end after SIGTERM: several times what it guarantees.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often nodes are polled while somebody waits for them; each request costs them time.
 const POLL: Duration = Duration::from_millis(50);
 /// A follower has caught up when it lacks no more entries than a load keeps on their way.
 const CAUGHT_UP_ENTRIES: f64 = 200.0;
@@ -79,20 +79,20 @@ impl Cluster {
         Ok(Cluster { members: (0..count).map(member).collect(), network })
     }
 
-    /// Starts `count` nodes on loopback and waits until they are whole.
+    /// Starts `count` nodes on loopback and waits until they are healthy.
     pub fn on_loopback(model: &Phantomdb, count: usize) -> Result<Cluster, LaunchError> {
         let mut cluster = Cluster::new(model, count, None)?;
-        cluster.found()?;
+        cluster.bootstrap()?;
         Ok(cluster)
     }
 
     /// The first start: one node after the other, so that their ids are in their order.
-    pub fn found(&mut self) -> Result<(), LaunchError> {
+    pub fn bootstrap(&mut self) -> Result<(), LaunchError> {
         for at in self.nodes() {
             self.start(at)?;
             self.wait_ready(at)?;
         }
-        self.wait_whole().map(drop)
+        self.wait_healthy().map(drop)
     }
 
     /// All nodes.
@@ -159,7 +159,7 @@ impl Cluster {
 
     /// SIGTERM, and waits for the end.
     pub fn terminate(&mut self, at: usize) -> Result<ExitStatus, LaunchError> {
-        self.members[at].server.take().ok_or_else(|| down(at))?.terminate(STOP_LIMIT)
+        self.members[at].server.take().ok_or_else(|| down(at))?.terminate(STOP_TIMEOUT)
     }
 
     /// A node's metrics now.
@@ -177,12 +177,12 @@ impl Cluster {
         (at + 1) % self.members.len()
     }
 
-    /// Waits until every node is ready, has the vote that is its due and has caught up; answers who leads.
-    pub fn wait_whole(&mut self) -> Result<usize, LaunchError> {
-        self.wait(Cluster::check_whole)
+    /// Waits until every node is ready, has the vote that is its due and has caught up; returns the leader.
+    pub fn wait_healthy(&mut self) -> Result<usize, LaunchError> {
+        self.wait(Cluster::check_healthy)
     }
 
-    /// Waits until a node's `/ready` answers 200.
+    /// Waits until a node's `/ready` returns 200.
     pub fn wait_ready(&mut self, at: usize) -> Result<(), LaunchError> {
         self.wait(|cluster| cluster.check_ready(at))
     }
@@ -193,7 +193,7 @@ impl Cluster {
         Ok((leader, metrics.count("phantomdb_lease_term")?))
     }
 
-    /// Asks until `check` has nothing to object; a node that ends by itself meanwhile is a failure at once.
+    /// Polls until `check` succeeds; a node that ends by itself meanwhile is a failure at once.
     fn wait<T>(&mut self, check: impl Fn(&Cluster) -> Result<T, LaunchError>) -> Result<T, LaunchError> {
         let began = Instant::now();
         loop {
@@ -204,9 +204,9 @@ impl Cluster {
                 }
             }
             match check(self) {
-                Ok(answer) => return Ok(answer),
-                Err(why) if began.elapsed() > WHOLE_LIMIT => {
-                    return Err(LaunchError::Failed(format!("after {WHOLE_LIMIT:?}: {why}")));
+                Ok(result) => return Ok(result),
+                Err(why) if began.elapsed() > HEALTHY_TIMEOUT => {
+                    return Err(LaunchError::Failed(format!("after {HEALTHY_TIMEOUT:?}: {why}")));
                 }
                 Err(_) => std::thread::sleep(POLL),
             }
@@ -218,7 +218,7 @@ impl Cluster {
         is_ready(self.http(at)).then_some(()).ok_or_else(not_ready)
     }
 
-    fn check_whole(&self) -> Result<usize, LaunchError> {
+    fn check_healthy(&self) -> Result<usize, LaunchError> {
         self.nodes().try_for_each(|at| self.check_ready(at))?;
         let (leader, metrics) = self.leader()?;
         let count = self.members.len() as u64;
@@ -232,7 +232,7 @@ impl Cluster {
         )))
     }
 
-    /// The one node that says that it serves, and its metrics. All nodes must answer.
+    /// The one node that says that it serves, and its metrics. All nodes must respond.
     fn leader(&self) -> Result<(usize, Metrics), LaunchError> {
         let mut leaders = Vec::new();
         for at in self.nodes() {
@@ -242,14 +242,14 @@ impl Cluster {
             }
         }
         let one = <[_; 1]>::try_from(leaders).map(|[leader]| leader);
-        one.map_err(|leaders| LaunchError::Failed(format!("{} nodes say that they lead", leaders.len())))
+        one.map_err(|leaders| LaunchError::Failed(format!("{} nodes claim leadership", leaders.len())))
     }
 }
 
-/// The model of nodes without passwords whose directories lie in `place`, which is made.
-pub fn model(binary: &Path, place: &Path, arguments: &[String]) -> Result<Phantomdb, LaunchError> {
-    std::fs::create_dir_all(place).map_err(io_error(format!("making {}", place.display())))?;
-    Ok(Phantomdb { arguments: arguments.to_vec(), ..Phantomdb::new(binary, place) })
+/// The model of nodes without passwords whose directories lie in `dir`, which is made.
+pub fn model(binary: &Path, dir: &Path, arguments: &[String]) -> Result<Phantomdb, LaunchError> {
+    std::fs::create_dir_all(dir).map_err(io_error(format!("making {}", dir.display())))?;
+    Ok(Phantomdb { arguments: arguments.to_vec(), ..Phantomdb::new(binary, dir) })
 }
 
 /// The server gives votes to an odd number of nodes, five at most.

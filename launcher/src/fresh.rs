@@ -71,27 +71,27 @@ pub struct Ready {
 
 /// Starts the servers, calls `client`, and stops them. Returns the exit code of `client`.
 pub fn run(options: &ServerOptions, client: impl FnOnce(&Ready) -> Result<u8, String>) -> Result<u8, String> {
-    let place = crate::place("with", &options.work_dir)?;
+    let dir = crate::temp_dir("with", &options.work_dir)?;
     let (Some(binary), Some(nodes)) = (&options.binary, options.nodes) else {
-        return beside_server(options, place.path(), client);
+        return beside_server(options, dir.path(), client);
     };
-    let code = beside_cluster(options, binary, nodes.into(), place.path(), client);
+    let code = beside_cluster(options, binary, nodes.into(), dir.path(), client);
     if code != Ok(0) {
-        eprintln!("the nodes' data and logs are in {}", place.keep().display());
+        eprintln!("the nodes' data and logs are in {}", dir.keep().display());
     }
     code
 }
 
 fn beside_server(
     options: &ServerOptions,
-    place: &Path,
+    dir: &Path,
     client: impl FnOnce(&Ready) -> Result<u8, String>,
 ) -> Result<u8, String> {
-    postgres::open_to_others(place)?;
-    let tail = || last_output(&place.join("data"));
+    postgres::open_to_others(dir)?;
+    let tail = || last_output(&dir.join("data"));
     let (mut server, ready) = match &options.binary {
-        Some(binary) => start_phantomdb(options, binary, place),
-        None => start_postgres(options, place),
+        Some(binary) => start_phantomdb(options, binary, dir),
+        None => start_postgres(options, dir),
     }
     .map_err(|error| format!("{error}\n{}", tail()))?;
     let code = client(&ready)?;
@@ -106,15 +106,15 @@ fn beside_cluster(
     options: &ServerOptions,
     binary: &Path,
     nodes: usize,
-    place: &Path,
+    dir: &Path,
     client: impl FnOnce(&Ready) -> Result<u8, String>,
 ) -> Result<u8, String> {
     if matches!(options.through, Through::Node(at) if at >= nodes) {
         return Err(format!("--through: there are only {nodes} nodes"));
     }
-    let model = Phantomdb { access: access(options), ..cluster::model(binary, place, &options.start_args)? };
+    let model = Phantomdb { access: access(options), ..cluster::model(binary, dir, &options.start_args)? };
     let mut cluster = Cluster::on_loopback(&model, nodes)?;
-    let leader = cluster.wait_whole()?;
+    let leader = cluster.wait_healthy()?;
     let at = match options.through {
         Through::Leader => leader,
         Through::Follower => cluster.next(leader),
@@ -127,7 +127,7 @@ fn beside_cluster(
         environment: vec![("PHANTOMDB_HTTP_PORT", cluster.http(at).port().to_string())],
     };
     let code = client(&ready)?;
-    let last = cluster.wait_whole()?;
+    let last = cluster.wait_healthy()?;
     if last != leader {
         eprintln!("the lease went from node {} to node {} meanwhile", leader + 1, last + 1);
     }
@@ -148,9 +148,9 @@ fn access(options: &ServerOptions) -> Access {
 fn start_phantomdb(
     options: &ServerOptions,
     binary: &Path,
-    place: &Path,
+    dir: &Path,
 ) -> Result<(Server, Ready), LaunchError> {
-    let mut node = Phantomdb::new(binary, &place.join("data"));
+    let mut node = Phantomdb::new(binary, &dir.join("data"));
     node.access = access(options);
     node.arguments.clone_from(&options.start_args);
     let (mut server, http) = node.start_with_http()?;
@@ -168,13 +168,13 @@ fn start_phantomdb(
     Ok((server, ready))
 }
 
-fn start_postgres(options: &ServerOptions, place: &Path) -> Result<(Server, Ready), LaunchError> {
+fn start_postgres(options: &ServerOptions, dir: &Path) -> Result<(Server, Ready), LaunchError> {
     let programs =
         Postgres::find().ok_or_else(|| LaunchError::Failed("PostgreSQL 15 is not installed".into()))?;
-    let mut postgres = Postgres::new(&programs, &place.join("data"));
+    let mut postgres = Postgres::new(&programs, &dir.join("data"));
     let mut certificate = None;
     if options.secure {
-        let (cert, key) = self_signed(place)?;
+        let (cert, key) = self_signed(dir)?;
         postgres.give(&cert)?;
         postgres.give(&key)?;
         postgres.auth = "scram-sha-256".into();
@@ -189,7 +189,7 @@ fn start_postgres(options: &ServerOptions, place: &Path) -> Result<(Server, Read
     postgres.init()?;
     let mut server = postgres.start()?;
     if options.secure {
-        // The test client knows no SCRAM: a refused login shows that the server is up.
+        // The test client knows no SCRAM: a rejected login shows that the server is up.
         std::thread::sleep(Duration::from_secs(3));
     } else {
         server.wait_ready(Duration::from_secs(60))?;
@@ -199,8 +199,8 @@ fn start_postgres(options: &ServerOptions, place: &Path) -> Result<(Server, Read
 }
 
 /// A certificate for localhost and 127.0.0.1, made by openssl.
-fn self_signed(place: &Path) -> Result<(PathBuf, PathBuf), LaunchError> {
-    let (cert, key) = (place.join("server.crt"), place.join("server.key"));
+fn self_signed(dir: &Path) -> Result<(PathBuf, PathBuf), LaunchError> {
+    let (cert, key) = (dir.join("server.crt"), dir.join("server.key"));
     let output = Command::new("openssl")
         .args([
             "req",

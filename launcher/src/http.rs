@@ -1,4 +1,4 @@
-//! What a node of PhantomDB tells on its HTTP port: whether it is ready, and its metrics.
+//! What a node of PhantomDB reports on its HTTP port: whether it is ready, and its metrics.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use crate::{LaunchError, io_error};
 
-/// How long a node may take to answer.
-const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+/// How long a node may take to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whether `/ready` answers 200.
+/// Whether `/ready` returns 200.
 pub fn is_ready(address: SocketAddr) -> bool {
     is_ok(address, "/ready")
 }
 
-/// Whether a path answers 200.
+/// Whether a path returns 200.
 pub(crate) fn is_ok(address: SocketAddr, path: &str) -> bool {
-    get(address, path, ANSWER_LIMIT).is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
+    get(address, path, RESPONSE_TIMEOUT).is_ok_and(|response| response.starts_with("HTTP/1.1 200"))
 }
 
 /// One reading of `/metrics`.
@@ -24,9 +24,9 @@ pub(crate) fn is_ok(address: SocketAddr, path: &str) -> bool {
 pub struct Metrics(String);
 
 impl Metrics {
-    /// Asks a node.
+    /// Reads a node's metrics.
     pub fn read(address: SocketAddr) -> Result<Metrics, LaunchError> {
-        get(address, "/metrics", ANSWER_LIMIT)
+        get(address, "/metrics", RESPONSE_TIMEOUT)
             .map(Metrics)
             .map_err(io_error(format!("reading /metrics of {address}")))
     }
@@ -50,9 +50,9 @@ pub(crate) fn get(address: SocketAddr, path: &str, timeout: Duration) -> io::Res
     let mut stream = TcpStream::connect_timeout(&address, timeout)?;
     stream.set_read_timeout(Some(timeout))?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    Ok(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    Ok(response)
 }
 
 #[cfg(test)]

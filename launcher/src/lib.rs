@@ -28,4 +28,4 @@ pub use error::LaunchError;
 use error::io_error;
 pub use ports::free_port;
 use server::POLL;
-pub use server::{Server, last_output, place};
+pub use server::{Server, last_output, temp_dir};

@@ -1,4 +1,4 @@
-//! A server that is started again and again on the same data: PhantomDB, or PostgreSQL 15 to try a rig itself.
+//! A server that is restarted repeatedly on the same data: PhantomDB, or PostgreSQL 15 to validate a harness itself.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,8 +7,8 @@ use crate::phantomdb::Phantomdb;
 use crate::postgres::{Postgres, open_to_others};
 use crate::{LaunchError, Server};
 
-/// How long a start may take, from the process to the first answer.
-const READY_LIMIT: Duration = Duration::from_secs(120);
+/// How long a start may take, from the process to the first response.
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Backends of a killed postmaster end their statement first and keep the next one from starting.
 const POSTGRES_ATTEMPTS: u32 = 60;
 const POSTGRES_PAUSE: Duration = Duration::from_millis(500);
@@ -20,14 +20,14 @@ pub enum Node {
 }
 
 impl Node {
-    /// PhantomDB if there is a binary, with its data below `place`.
-    pub fn new(binary: Option<&Path>, place: &Path) -> Result<Node, LaunchError> {
-        let data = place.join("data");
+    /// PhantomDB if there is a binary, with its data below `dir`.
+    pub fn new(binary: Option<&Path>, dir: &Path) -> Result<Node, LaunchError> {
+        let data = dir.join("data");
         if let Some(binary) = binary {
             return Ok(Node::Phantomdb(Phantomdb::new(binary, &data)));
         }
-        open_to_others(place)?;
-        let missing = "give --binary, or install PostgreSQL 15 to try the rig on it";
+        open_to_others(dir)?;
+        let missing = "give --binary, or install PostgreSQL 15 to validate the harness on it";
         let programs = Postgres::find().ok_or_else(|| LaunchError::Failed(missing.into()))?;
         let mut postgres = Postgres::new(&programs, &data);
         postgres.settings = vec!["max_prepared_transactions=100".into()];
@@ -35,7 +35,7 @@ impl Node {
         Ok(Node::Postgres(postgres))
     }
 
-    /// Starts it and waits until it answers.
+    /// Starts it and waits until it responds.
     pub fn start(&self) -> Result<Server, LaunchError> {
         match self {
             Node::Phantomdb(node) => ready(node.start()?),
@@ -53,6 +53,6 @@ impl Node {
 }
 
 fn ready(mut server: Server) -> Result<Server, LaunchError> {
-    server.wait_ready(READY_LIMIT)?;
+    server.wait_ready(READY_TIMEOUT)?;
     Ok(server)
 }

@@ -95,7 +95,7 @@ impl Phantomdb {
     }
 }
 
-/// Waits until `/ready` answers 200.
+/// Waits until `/ready` returns 200.
 pub fn wait_http_ready(port: u16, limit: Duration) -> Result<Duration, LaunchError> {
     let began = Instant::now();
     loop {

@@ -1,5 +1,5 @@
-//! Starting PostgreSQL 15, the judge and the peer, with a fresh data directory and as a user that is not root
-//! (it refuses to run as root).
+//! Starting PostgreSQL 15, the reference and the peer, with a fresh data directory and as a user that is not root (it does not
+//! run as root).
 
 use std::ffi::CString;
 use std::fs::{self, File};
@@ -51,7 +51,7 @@ impl Postgres {
 
     /// The directory with PostgreSQL 15's server programs, if they are installed.
     pub fn find() -> Option<PathBuf> {
-        PLACES.iter().map(PathBuf::from).find(|place| place.join("postgres").exists())
+        PLACES.iter().map(PathBuf::from).find(|dir| dir.join("postgres").exists())
     }
 
     /// Makes the database cluster (locale C, UTF-8, role `postgres`).
@@ -133,21 +133,21 @@ pub fn start_peer(programs: &Path, data_dir: &Path, shared_buffers: &str) -> Res
     start_ready(&postgres)
 }
 
-/// Starts a fresh server, the first of the answer, with two standbys, of which any one must have synced a commit
-/// before it is acknowledged.
+/// Starts a fresh server, the first of the returned list, with two standbys, of which any one must have synced a commit before
+/// it is acknowledged.
 pub fn start_replicated(
     programs: &Path,
-    place: &Path,
+    dir: &Path,
     shared_buffers: &str,
 ) -> Result<Vec<Server>, LaunchError> {
-    let mut primary = peer(programs, &place.join("primary"), shared_buffers);
+    let mut primary = peer(programs, &dir.join("primary"), shared_buffers);
     primary.settings.push("synchronous_standby_names=ANY 1 (standby1, standby2)".into());
     // A standby that falls behind during a load must still find its log.
     primary.settings.push("wal_keep_size=8GB".into());
     primary.init()?;
     let mut servers = vec![start_ready(&primary)?];
     for name in ["standby1", "standby2"] {
-        let mut standby = peer(programs, &place.join(name), shared_buffers);
+        let mut standby = peer(programs, &dir.join(name), shared_buffers);
         standby.settings.push(format!("cluster_name={name}"));
         standby.copy_from(&servers[0].target)?;
         servers.push(start_ready(&standby)?);
@@ -173,9 +173,9 @@ fn start_ready(postgres: &Postgres) -> Result<Server, LaunchError> {
 }
 
 /// PostgreSQL runs as another user and has to reach its directory.
-pub fn open_to_others(place: &Path) -> Result<(), LaunchError> {
+pub fn open_to_others(dir: &Path) -> Result<(), LaunchError> {
     let open = fs::Permissions::from_mode(0o755);
-    fs::set_permissions(place, open).map_err(io_error(format!("opening {} to others", place.display())))
+    fs::set_permissions(dir, open).map_err(io_error(format!("opening {} to others", dir.display())))
 }
 
 /// User and group to become, if we are root.
@@ -186,8 +186,8 @@ fn other_user() -> Option<(u32, u32)> {
     }
     USERS.iter().find_map(|name| {
         let name = CString::new(*name).expect("no NUL in a constant");
-        // SAFETY: the name is a C string; the result is null or points at static memory that is read at once. The
-        // rigs call this from one thread.
+        // SAFETY: the name is a C string; the result is null or points at static memory that is read at once. The harnesses
+        // call this from one thread.
         unsafe { libc::getpwnam(name.as_ptr()).as_ref() }.map(|entry| (entry.pw_uid, entry.pw_gid))
     })
 }

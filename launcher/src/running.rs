@@ -1,4 +1,4 @@
-//! One node of PhantomDB that answers: its metrics, its size on disk, and its next start.
+//! One node of PhantomDB that is running: its metrics, its size on disk, and its next start.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -11,7 +11,7 @@ use crate::wire::Target;
 use crate::{LaunchError, Server};
 
 /// How long a start or a clean shutdown may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A node and the process that it is at present. Its ports change with every start.
 pub struct Running {
@@ -21,16 +21,16 @@ pub struct Running {
 }
 
 impl Running {
-    /// Starts the node and waits until it answers.
+    /// Starts the node and waits until it responds.
     pub fn start(node: Phantomdb) -> Result<Running, LaunchError> {
         let (mut server, http) = node.start_with_http()?;
-        server.wait_ready(PATIENCE)?;
+        server.wait_ready(TIMEOUT)?;
         Ok(Running { node, server, http })
     }
 
     /// Shuts it down cleanly.
     pub fn stop(&mut self) -> Result<(), LaunchError> {
-        match self.server.stop(PATIENCE)? {
+        match self.server.stop(TIMEOUT)? {
             status if status.success() => Ok(()),
             status => Err(LaunchError::Failed(format!("phantomdb ended with {status}"))),
         }
@@ -41,8 +41,8 @@ impl Running {
         self.server.kill();
     }
 
-    /// Starts it again after `stop` or `kill`.
-    pub fn revive(&mut self) -> Result<(), LaunchError> {
+    /// Restarts the node after `stop` or `kill`.
+    pub fn restart(&mut self) -> Result<(), LaunchError> {
         *self = Running::start(self.node.clone())?;
         Ok(())
     }
@@ -60,17 +60,17 @@ impl Running {
     }
 }
 
-/// All files below a folder, with their lengths. Files that a running server removes meanwhile are left out.
-pub fn files_below(folder: &Path) -> Vec<(PathBuf, u64)> {
+/// All files below a directory, with their lengths. Files that a running server removes meanwhile are left out.
+pub fn files_below(directory: &Path) -> Vec<(PathBuf, u64)> {
     let files = |entry: fs::DirEntry| match entry.metadata() {
         Ok(found) if found.is_dir() => files_below(&entry.path()),
         Ok(found) => vec![(entry.path(), found.len())],
         Err(_) => vec![],
     };
-    fs::read_dir(folder).into_iter().flatten().flatten().flat_map(files).collect()
+    fs::read_dir(directory).into_iter().flatten().flatten().flat_map(files).collect()
 }
 
-/// The lengths of all files below a folder.
-pub fn size_of_folder(folder: &Path) -> u64 {
-    files_below(folder).iter().map(|(_, length)| length).sum()
+/// The lengths of all files below a directory.
+pub fn size_of_directory(directory: &Path) -> u64 {
+    files_below(directory).iter().map(|(_, length)| length).sum()
 }

@@ -12,7 +12,7 @@ use crate::{LaunchError, POLL, Server, free_port, io_error, last_output};
 
 const BUCKET: &str = "backups";
 const ACCESS_KEY: &str = "phantomdb";
-const READY_LIMIT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How the server is started; its port and objects stay the same over restarts.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub struct Minio {
 impl Minio {
     /// Makes the directory and the bucket.
     pub fn new(program: &Path, data_dir: &Path) -> Result<Minio, LaunchError> {
-        // With one drive a bucket is a folder.
+        // With one drive a bucket is a directory.
         fs::create_dir_all(data_dir.join(BUCKET)).map_err(io_error("making the bucket"))?;
         Ok(Minio {
             program: program.to_owned(),
@@ -45,8 +45,8 @@ impl Minio {
                 let last = last_output(&self.data_dir);
                 return Err(LaunchError::Failed(format!("minio ended with {status}:\n{last}")));
             }
-            if began.elapsed() > READY_LIMIT {
-                return Err(LaunchError::NotReady("minio", READY_LIMIT));
+            if began.elapsed() > READY_TIMEOUT {
+                return Err(LaunchError::NotReady("minio", READY_TIMEOUT));
             }
             std::thread::sleep(POLL);
         }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::wire::{Target, Wire, WireError};
 use crate::{LaunchError, io_error};
 
-/// How often a starting server is asked whether it is ready.
+/// How often a starting server is polled for readiness.
 pub(crate) const POLL: Duration = Duration::from_millis(10);
 
 /// A running server.
@@ -28,14 +28,14 @@ impl Server {
         Ok(Server { name, child, target })
     }
 
-    /// Waits until a client has run a statement; answers how long that took.
+    /// Waits until a client has run a statement; returns how long that took.
     pub fn wait_ready(&mut self, limit: Duration) -> Result<Duration, LaunchError> {
         let began = Instant::now();
         loop {
             if let Some(status) = self.ended()? {
                 return Err(LaunchError::Ended(self.name, status));
             }
-            if answers(&self.target).is_ok() {
+            if probe(&self.target).is_ok() {
                 return Ok(began.elapsed());
             }
             if began.elapsed() > limit {
@@ -62,7 +62,7 @@ impl Server {
         let _ = self.child.wait();
     }
 
-    /// Asks for a clean shutdown and waits.
+    /// Requests a clean shutdown and waits.
     pub fn stop(&mut self, limit: Duration) -> Result<ExitStatus, LaunchError> {
         // PostgreSQL takes SIGTERM for "wait for the clients"; SIGINT is the clean shutdown of both servers.
         self.signal(libc::SIGINT);
@@ -105,15 +105,15 @@ impl Drop for Server {
     }
 }
 
-fn answers(target: &Target) -> Result<(), WireError> {
+fn probe(target: &Target) -> Result<(), WireError> {
     let mut wire = Wire::connect(target, Duration::from_secs(5))?;
     wire.simple("SELECT 1").map(|_| ())
 }
 
-/// A new directory for a rig's servers, removed when it is dropped.
-pub fn place(rig: &str, work_dir: &Path) -> Result<tempfile::TempDir, LaunchError> {
-    let place = tempfile::Builder::new().prefix(&format!("phantomdb-{rig}-")).tempdir_in(work_dir);
-    place.map_err(io_error(work_dir.display().to_string()))
+/// A new directory for a harness's servers, removed when it is dropped.
+pub fn temp_dir(harness: &str, work_dir: &Path) -> Result<tempfile::TempDir, LaunchError> {
+    let dir = tempfile::Builder::new().prefix(&format!("phantomdb-{harness}-")).tempdir_in(work_dir);
+    dir.map_err(io_error(work_dir.display().to_string()))
 }
 
 /// The last lines of what the server of a data directory has printed.

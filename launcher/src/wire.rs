@@ -155,7 +155,7 @@ impl Wire {
     /// Runs a Query message and returns the answer of every statement in it, or the first error.
     pub fn simple(&mut self, sql: &str) -> Result<Vec<Answer>, WireError> {
         self.send(&frontend::query(sql))?;
-        self.answers()
+        self.results()
     }
 
     /// Runs one statement through Parse, Bind, Describe, Execute and Sync, values as text both ways.
@@ -166,11 +166,11 @@ impl Wire {
         out.extend(frontend::execute("", 0));
         out.extend(frontend::sync());
         self.send(&out)?;
-        Ok(self.answers()?.pop().unwrap_or_default())
+        Ok(self.results()?.pop().unwrap_or_default())
     }
 
     /// Reads up to ReadyForQuery. After an error it still reads to there, so that the connection stays usable.
-    pub fn answers(&mut self) -> Result<Vec<Answer>, WireError> {
+    pub fn results(&mut self) -> Result<Vec<Answer>, WireError> {
         let mut done = Vec::new();
         let mut current = Answer::default();
         let mut error = None;

@@ -1,7 +1,7 @@
 /* A disk that hangs, for a real process: LD_PRELOADed, it holds every fsync and fdatasync while a file exists.
  *
  * Environment:
- *   HANG_SWITCH  that file. Each call that is held appends a byte to it: the rig sees that the fault has struck. */
+ *   HANG_SWITCH  that file. Each call that is held appends a byte to it: the harness sees that the fault has struck. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdlib.h>

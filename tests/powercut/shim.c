@@ -1,11 +1,11 @@
 /* A power cut for a real process: LD_PRELOADed, it notes how to undo every change below one directory that has not
  * been synced. Reads, caches and maps see the files as they are; nothing is faked while the process runs. After
- * kill -9 the rig (src/powercut/restore.rs) takes a part of the unsynced changes back, as a power cut does with what
+ * kill -9 the harness (src/powercut/restore.rs) takes a part of the unsynced changes back, as a power cut does with what
  * was only in the page cache.
  *
  * Environment:
  *   POWERCUT_DIR          absolute, resolved path; changes below it are noted
- *   POWERCUT_JOURNAL      the journal (made by the rig, outside that directory)
+ *   POWERCUT_JOURNAL      the journal (made by the harness, outside that directory)
  *   POWERCUT_TRASH        a directory on the same file system; deleted files wait there, since a deletion is a change
  *   POWERCUT_IGNORE_SYNC  "1": fsync and fdatasync lie (the negative control)
  *   POWERCUT_SYNC_US      what a sync costs, microseconds
@@ -21,8 +21,8 @@
  *   CREATE  object directory   path1 new name                    RENAME object directory  path1 from, path2 to, data = trash of an overwritten target
  *   UNLINK  object directory   path1 name, path2 trash name      MKDIR, RMDIR object directory  path1 name
  *
- * What it does not model, and therefore refuses (abort): O_SYNC/O_DSYNC, writable shared maps, io_uring below the
- * directory. copy_file_range and sendfile answer ENOSYS/EINVAL, so that callers fall back to write. */
+ * What it does not model, and therefore rejects (abort): O_SYNC/O_DSYNC, writable shared maps, io_uring below the
+ * directory. copy_file_range and sendfile return ENOSYS/EINVAL, so that callers fall back to write. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

@@ -1,11 +1,11 @@
-//! Commits that are cancelled at random moments. Whatever becomes of one, a server's memory and its disk have to agree:
-//! what it shows before a power cut it still shows after it.
+//! Commits that are cancelled at random times. Whatever becomes of one, a server's memory and its disk have to agree: what it
+//! shows before a power cut it still shows after it.
 //!
-//! A round begins a commit of each of the [`kinds`], each with a schema of its own, and cancels it at a random moment of its
+//! A round begins a commit of each of the [`kinds`], each with a schema of its own, and cancels it at a random time of its
 //! usual time: by a CancelRequest, by `statement_timeout`, or by a client that hangs up. Then
 //! 1. each has left one of the states that are possible, the last one if the server said that it was done;
 //! 2. rows are written to what is there;
-//! 3. the power is cut, and the next start shows the same [`picture`]: the definitions, and every row;
+//! 3. the power is cut, and the next start shows the same [`picture`]: the catalog, and every row;
 //! 4. the table can still be changed.
 
 mod kinds;
@@ -20,23 +20,23 @@ use launcher::node::Node;
 use launcher::wire::{Target, Wire, WireError, frontend};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-use crate::powercut::{Rig, Syncs};
+use crate::powercut::{Harness, Syncs};
 use kinds::{KINDS, Kind};
 
-/// The longest that anything may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+/// Timeout of every step.
+const TIMEOUT: Duration = Duration::from_secs(300);
 /// What a sync costs: long enough for a cancel to come in the middle of it.
 const SYNC_US: u32 = 10_000;
 /// Cancels come up to so much later than the commit usually ends.
 const BEYOND: f64 = 1.2;
 /// Clients at once: more would mostly wait for each other.
 const CLIENTS: usize = 4;
-/// What a cancelled commit may answer, and one that has met another.
+/// What a cancelled commit may return, and one that has met another.
 const ENDS: [&str; 4] = ["57014", "40001", "40P01", "55P03"];
 
 /// What a run has done.
 #[derive(Debug, Default, Clone, Copy)]
-pub struct Tally {
+pub struct Stats {
     /// Commits that were begun.
     pub commits: usize,
     /// Those that the server did not say to be done.
@@ -47,7 +47,7 @@ pub struct Tally {
 
 /// How somebody goes away.
 #[derive(Debug, Clone, Copy)]
-enum Way {
+enum CancelMethod {
     Stays,
     Request,
     Timeout,
@@ -55,27 +55,27 @@ enum Way {
 }
 
 /// Cancels about so many commits; PostgreSQL's if there is no binary.
-pub fn run(binary: Option<&Path>, place: &Path, commits: usize, seed: u64) -> Result<Tally, String> {
+pub fn run(binary: Option<&Path>, dir: &Path, commits: usize, seed: u64) -> Result<Stats, String> {
     let text = |error: launcher::LaunchError| error.to_string();
-    let rig = binary.map(|_| Rig::new(place, "data")).transpose()?;
-    let mut node = Node::new(binary, place).map_err(text)?;
-    if let (Node::Phantomdb(node), Some(rig)) = (&mut node, &rig) {
-        node.data_dir.clone_from(&rig.directory);
-        node.environment = rig.environment(Syncs::Honest, SYNC_US);
+    let harness = binary.map(|_| Harness::new(dir, "data")).transpose()?;
+    let mut node = Node::new(binary, dir).map_err(text)?;
+    if let (Node::Phantomdb(node), Some(harness)) = (&mut node, &harness) {
+        node.data_dir.clone_from(&harness.directory);
+        node.environment = harness.environment(Syncs::Honest, SYNC_US);
     }
     let mut server = node.start().map_err(text)?;
-    let (mut tally, mut usual) = (Tally::default(), vec![Duration::ZERO; KINDS.len()]);
+    let (mut stats, mut usual) = (Stats::default(), vec![Duration::ZERO; KINDS.len()]);
     for round in 0..=commits.div_ceil(KINDS.len()) {
         let mut rng = StdRng::seed_from_u64(seed.wrapping_add(round as u64));
         let failed = |error| format!("round {round}: {error}");
         let mut subjects = prepare(&server, &usual, &mut rng).map_err(failed)?;
         // The first round finds out how long they take.
-        let counts = if round == 0 { &mut Tally::default() } else { &mut tally };
+        let counts = if round == 0 { &mut Stats::default() } else { &mut stats };
         cancel(&server.target, &mut subjects, &mut usual, counts).map_err(failed)?;
         let before = picture::take(&server.target).map_err(failed)?;
         server.kill();
-        if let Some(rig) = &rig {
-            rig.cut(&mut rng)?;
+        if let Some(harness) = &harness {
+            harness.cut(&mut rng)?;
         }
         server = node.start().map_err(text)?;
         let after = picture::take(&server.target).map_err(failed)?;
@@ -85,14 +85,14 @@ pub fn run(binary: Option<&Path>, place: &Path, commits: usize, seed: u64) -> Re
         side_by_side(&subjects, |subject| subject.go_on(&server.target)).map_err(failed)?;
         clear(&server.target, &subjects).map_err(failed)?;
     }
-    Ok(tally)
+    Ok(stats)
 }
 
 /// A commit that is to be cancelled.
 struct Subject {
     kind: &'static Kind,
     schema: String,
-    way: Way,
+    method: CancelMethod,
     /// When it is cancelled.
     after: Duration,
     /// Which of the kind's states it has left.
@@ -103,11 +103,11 @@ fn prepare(server: &Server, usual: &[Duration], rng: &mut StdRng) -> Result<Vec<
     let subject = |(number, (kind, usual)): (usize, (&'static Kind, &Duration))| Subject {
         kind,
         schema: format!("cancelled_{number}"),
-        way: match rng.random_range(0..3) {
-            _ if usual.is_zero() => Way::Stays,
-            0 => Way::Request,
-            1 => Way::Timeout,
-            _ => Way::HangsUp,
+        method: match rng.random_range(0..3) {
+            _ if usual.is_zero() => CancelMethod::Stays,
+            0 => CancelMethod::Request,
+            1 => CancelMethod::Timeout,
+            _ => CancelMethod::HangsUp,
         },
         after: usual.mul_f64(rng.random_range(0.0..BEYOND)),
         state: 0,
@@ -120,8 +120,8 @@ fn prepare(server: &Server, usual: &[Duration], rng: &mut StdRng) -> Result<Vec<
              INSERT INTO {schema}.t SELECT g, g FROM generate_series(1, 1000) g;"
         )
     };
-    ask(&server.target, &subjects.iter().map(table).collect::<String>())?;
-    side_by_side(&subjects, |subject| subject.ask(&server.target, subject.kind.needs))?;
+    run_query(&server.target, &subjects.iter().map(table).collect::<String>())?;
+    side_by_side(&subjects, |subject| subject.run_query(&server.target, subject.kind.needs))?;
     Ok(subjects)
 }
 
@@ -130,7 +130,7 @@ fn cancel(
     target: &Target,
     subjects: &mut [Subject],
     usual: &mut [Duration],
-    tally: &mut Tally,
+    stats: &mut Stats,
 ) -> Result<(), String> {
     let ended = side_by_side(subjects, |subject| subject.commit(target))?;
     picture::await_rest(target)?;
@@ -138,16 +138,16 @@ fn cancel(
     for (((subject, done), at), usual) in subjects.iter_mut().zip(ended).zip(states).zip(usual) {
         let Kind { name, states, .. } = subject.kind;
         if done.is_some() && at + 1 != states.len() {
-            return Err(format!("{name}: was told to be done, and the state is {:?}", states[at]));
+            return Err(format!("{name}: was acknowledged, and the state is {:?}", states[at]));
         }
         subject.state = at;
-        tally.commits += 1;
+        stats.commits += 1;
         match done {
             Some(time) if usual.is_zero() => *usual = time,
             Some(time) => *usual = (*usual * 7 + time) / 8,
             None => {
-                tally.cancelled += 1;
-                tally.happened += usize::from(at > 0);
+                stats.cancelled += 1;
+                stats.happened += usize::from(at > 0);
             }
         }
     }
@@ -164,14 +164,14 @@ fn side_by_side<T: Send>(
     thread::scope(|scope| {
         let parts = subjects.chunks(subjects.len().div_ceil(CLIENTS));
         let threads: Vec<_> = parts.map(|part| scope.spawn(move || some(part))).collect();
-        threads.into_iter().flat_map(|thread| thread.join().expect("clients answer errors")).collect()
+        threads.into_iter().flat_map(|thread| thread.join().expect("a client returns its errors")).collect()
     })
 }
 
 impl Subject {
     fn connect(&self, target: &Target) -> Result<Wire, WireError> {
         let options = format!("-c search_path={}", self.schema);
-        Wire::connect(&Target { options, ..target.clone() }, PATIENCE)
+        Wire::connect(&Target { options, ..target.clone() }, TIMEOUT)
     }
 
     fn text(&self, sql: &str) -> String {
@@ -179,10 +179,10 @@ impl Subject {
     }
 
     /// Runs statements in the subject's schema; the last one's first value.
-    fn ask(&self, target: &Target, sql: &str) -> Result<String, String> {
+    fn run_query(&self, target: &Target, sql: &str) -> Result<String, String> {
         let run = || self.connect(target)?.simple(&self.text(sql));
-        let answers = run().map_err(|error| format!("{sql}: {error}"))?;
-        let last = answers.last().and_then(|answer| answer.single());
+        let results = run().map_err(|error| format!("{sql}: {error}"))?;
+        let last = results.last().and_then(|result| result.single());
         Ok(last.unwrap_or_default().to_owned())
     }
 
@@ -191,7 +191,7 @@ impl Subject {
         let run = || -> Result<Option<Duration>, WireError> {
             let mut wire = self.connect(target)?;
             wire.simple(self.kind.begins)?;
-            if let Way::Timeout = self.way {
+            if let CancelMethod::Timeout = self.method {
                 wire.simple(&format!("SET statement_timeout = {}", self.after.as_millis().max(1)))?;
             }
             let mut message = frontend::query(&self.text(self.kind.commits));
@@ -201,19 +201,19 @@ impl Subject {
             }
             let began = Instant::now();
             wire.send(&message)?;
-            match self.way {
-                Way::Stays | Way::Timeout => {}
-                Way::Request => {
+            match self.method {
+                CancelMethod::Stays | CancelMethod::Timeout => {}
+                CancelMethod::Request => {
                     sleep(self.after);
                     let (pid, secret) = wire.cancel_key.unwrap_or_default();
-                    Wire::open(target, PATIENCE)?.send(&frontend::cancel(pid, secret))?;
+                    Wire::open(target, TIMEOUT)?.send(&frontend::cancel(pid, secret))?;
                 }
-                Way::HangsUp => {
+                CancelMethod::HangsUp => {
                     sleep(self.after);
                     return Ok(None);
                 }
             }
-            wire.answers().map(|_| Some(began.elapsed()))
+            wire.results().map(|_| Some(began.elapsed()))
         };
         match run() {
             Err(error) if error.sqlstate().is_some_and(|code| ENDS.contains(&code)) => Ok(None),
@@ -224,11 +224,11 @@ impl Subject {
     /// Which of its states it has left; writes to what the last one has.
     fn look(&self, target: &Target) -> Result<usize, String> {
         let Kind { state, states, writes, .. } = self.kind;
-        let found = self.ask(target, state)?;
+        let found = self.run_query(target, state)?;
         let at = states.iter().position(|known| *known == found);
         let at = at.ok_or_else(|| format!("its state is {found:?}"))?;
         if at + 1 == states.len() {
-            self.ask(target, writes)?;
+            self.run_query(target, writes)?;
         }
         Ok(at)
     }
@@ -236,14 +236,15 @@ impl Subject {
     /// What is there can be written and changed as before.
     fn go_on(&self, target: &Target) -> Result<(), String> {
         if self.state + 1 == self.kind.states.len() {
-            self.ask(target, self.kind.writes)?;
+            self.run_query(target, self.kind.writes)?;
         }
         let schema = &self.schema;
         let prepared = format!("SELECT gid FROM pg_prepared_xacts WHERE gid = '{schema}'");
-        if !ask(target, &prepared)?.is_empty() {
-            ask(target, &format!("ROLLBACK PREPARED '{schema}'"))?;
+        if !run_query(target, &prepared)?.is_empty() {
+            run_query(target, &format!("ROLLBACK PREPARED '{schema}'"))?;
         }
-        self.ask(target, "ALTER TABLE t ADD changed int; UPDATE t SET changed = 1; TRUNCATE t").map(drop)
+        self.run_query(target, "ALTER TABLE t ADD changed int; UPDATE t SET changed = 1; TRUNCATE t")
+            .map(drop)
     }
 }
 
@@ -251,11 +252,11 @@ fn clear(target: &Target, subjects: &[Subject]) -> Result<(), String> {
     let goes = |Subject { schema, .. }: &Subject| {
         format!("DROP SCHEMA {schema} CASCADE; DROP ROLE IF EXISTS {schema};")
     };
-    ask(target, &subjects.iter().map(goes).collect::<String>()).map(drop)
+    run_query(target, &subjects.iter().map(goes).collect::<String>()).map(drop)
 }
 
-fn ask(target: &Target, sql: &str) -> Result<String, String> {
-    let answers = Wire::connect(target, PATIENCE).and_then(|mut wire| wire.simple(sql));
-    let answers = answers.map_err(|error| format!("{sql}: {error}"))?;
-    Ok(answers.last().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
+fn run_query(target: &Target, sql: &str) -> Result<String, String> {
+    let results = Wire::connect(target, TIMEOUT).and_then(|mut wire| wire.simple(sql));
+    let results = results.map_err(|error| format!("{sql}: {error}"))?;
+    Ok(results.last().and_then(|result| result.single()).unwrap_or_default().to_owned())
 }

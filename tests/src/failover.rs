@@ -1,8 +1,8 @@
 //! What the loss of a node costs the clients of a cluster, and that it costs them no commit.
 //!
-//! 1. [`run`] founds three nodes and sends transfers through all of them ([`crate::load::paced`]), at the rate that
-//!    [`pace`] finds for a share of the machine's processors.
-//! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is whole; [`disk`] makes syncs hang.
+//! 1. [`run`] bootstraps three nodes and sends transfers through all of them ([`crate::load::paced`]), at the rate that
+//!    [`pace`] finds for a share of the machine's CPUs.
+//! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is healthy; [`disk`] makes syncs hang.
 //!    `manual` trusts `/ready` instead, as an operator does.
 //! 3. [`times`] reads from the acknowledged commits when writes resumed and how long they paused.
 //! 4. At the end [`crate::load::verify`] demands every acknowledged transfer, and balances that fit the ledger.
@@ -70,9 +70,9 @@ pub struct Report {
     /// One for each node that was struck.
     pub outages: Vec<Outage>,
     pub seen: Seen,
-    /// Transfers a second that were asked for.
+    /// Transfers a second that were requested.
     pub rate: f64,
-    /// The share of all processors that nodes and clients used before the first fault.
+    /// The share of all CPUs that nodes and clients used before the first fault.
     pub cpu_share: f64,
     pub taken: Duration,
 }
@@ -88,7 +88,7 @@ pub fn run(model: &Phantomdb, plan: &Plan) -> Result<Report, String> {
     if plan.fault == Fault::Manual {
         cluster.throttle(manual::SLOW_NODE, manual::LINK_BYTES_PER_SECOND)?;
     }
-    cluster.found()?;
+    cluster.bootstrap()?;
     load::setup(&cluster.target(0), plan.clients).map_err(|error| format!("making the tables: {error}"))?;
     let reconnect = if plan.fault.is_planned() { Reconnect::Next } else { Reconnect::Same };
     let load = Paced::new(cluster.targets(), reconnect, plan.pace.first_interval(plan.clients));

@@ -1,30 +1,30 @@
-//! Does the server keep what an isolation level promises, also when it is killed in the middle? Histories of
-//! transactions tell.
+//! Does the server keep what an isolation level guarantees, also when it is killed in the middle? Histories of transactions
+//! tell.
 //!
-//! 1. [`site`] is the server: one that runs already, or one of our own that is killed and started again. Or it is a
+//! 1. [`site`] is the server: one that runs already, or one of our own that is killed and restarted. Or it is a
 //!    cluster, whose nodes are killed too and cut apart ([`partition`]).
-//! 2. [`sessions`] runs the transactions of a workload from several sessions at once and records what each was told.
-//!    A commit whose answer never came stays open: it may have happened or not, to the end of the history.
+//! 2. [`sessions`] runs the transactions of a workload from several sessions at once and records each result.
+//!    A commit whose response never came stays open: it may have happened or not, to the end of the history.
 //! 3. Workloads of lists ([`lists`], each list a row; [`tables`], each list a table made on the way) and [`registers`]
-//!    are judged by their dependencies: [`judge`] gives the history to the crate `adya`, which makes a graph of who
+//!    are checked by their dependencies: [`check`] gives the history to the crate `adya`, which makes a graph of who
 //!    wrote after whom, who read whom, who overwrote what another one had read and who began after another was
-//!    answered. Adya's anomalies are cycles in it; which cycles are forbidden is what a level promises.
-//! 4. The others each know one promise: [`bank`] (a total that never changes), [`fork`] (all see inserts in one order),
-//!    [`monotonic`] (nothing answered is unseen later), [`set`] (each acknowledged row once, by table and by index),
+//!    acknowledged. Adya's anomalies are cycles in it; which cycles are forbidden is what a level guarantees.
+//! 4. The others each know one guarantee: [`bank`] (a total that never changes), [`fork`] (all see inserts in one order),
+//!    [`monotonic`] (nothing acknowledged is unseen later), [`set`] (each acknowledged row once, by table and by index),
 //!    [`columns`] (no row without the default of a column that is being added).
-//! 5. [`plant`] puts anomalies into a history that was recorded: a judge that does not find them proves nothing.
+//! 5. [`inject`] puts anomalies into a history that was recorded: a checker that does not find them proves nothing.
 //!
 //! The method is Kingsbury's and Alvaro's ("Elle", VLDB 2020), the anomalies are those of Adya's thesis.
 //! `src/commands/histories.rs` is the command.
 
 pub mod bank;
+pub mod check;
 pub mod columns;
 pub mod fork;
-pub mod judge;
+pub mod inject;
 pub mod lists;
 pub mod monotonic;
 pub mod partition;
-pub mod plant;
 pub mod registers;
 pub mod sessions;
 pub mod set;
@@ -51,7 +51,7 @@ pub enum Workload {
 }
 
 impl Workload {
-    /// Changes of definitions take longer than those of rows: such workloads get a tenth of the transactions.
+    /// DDL takes longer than DML: such workloads get a tenth of the transactions.
     pub fn share(self) -> u64 {
         match self {
             Workload::Columns | Workload::Tables => 10,
@@ -59,7 +59,7 @@ impl Workload {
         }
     }
 
-    /// Runs one round on fresh tables and judges it.
+    /// Runs one round on fresh tables and checks it.
     pub fn round(self, site: &Site, plan: &Plan) -> Result<Round, String> {
         match self {
             Workload::Lists => lists::round(site, plan),
@@ -74,7 +74,7 @@ impl Workload {
     }
 }
 
-/// One round: what is kept in memory and judged at once.
+/// One round: what is kept in memory and checked at once.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub level: Level,
@@ -94,7 +94,7 @@ pub struct Round {
     pub committed: usize,
     pub aborted: usize,
     pub open: usize,
-    /// Each broken promise in a sentence.
+    /// Each violated guarantee in a sentence.
     pub anomalies: Vec<String>,
 }
 

@@ -7,10 +7,11 @@
 //! - [`histories`] checks the guarantees of the isolation levels, also under kill -9 and network partitions.
 //! - [`dialog`] compares protocol messages with PostgreSQL's, [`differential`] the results of generated statements.
 //! - [`columnar`] compares the columnar path with the row path.
-//! - [`refusal`] classifies the errors that a client receives.
+//! - [`classify`] decides whether an error is retryable, a lost connection or a fault.
 
 pub mod backups;
 pub mod cancels;
+pub mod classify;
 pub mod columnar;
 pub mod dialog;
 pub mod differential;
@@ -18,5 +19,4 @@ pub mod failover;
 pub mod histories;
 pub mod load;
 pub mod powercut;
-pub mod refusal;
 pub mod shim;

@@ -1,9 +1,9 @@
 //! A bank and a counter under load, with a memory of every acknowledged commit.
 //!
-//! Each worker has a connection and does one of two things at a time: add one to its own counter row (autocommit), or
-//! move money between two accounts and write a line of the ledger (`worker`, `seq`) in one transaction. What a server
-//! answered is remembered in [`Memory`]; a commit that was sent and never answered is remembered as open. After a
-//! crash [`verify`] demands:
+//! Each worker has a connection and does one of two things at a time: add one to its own counter row (autocommit), or move
+//! money between two accounts and write a line of the ledger (`worker`, `seq`) in one transaction. What a server returned is
+//! remembered in [`Memory`]; a commit that was sent and never acknowledged is remembered as open. After a crash [`verify`]
+//! demands:
 //!
 //! - each counter is what was acknowledged, or one more if one was open;
 //! - each worker's ledger has every acknowledged `seq` once, at most the open one beyond, and none else;
@@ -35,23 +35,23 @@ pub use verify::{Verdict, forget_ledger, verify};
 pub const ACCOUNTS: i64 = 50;
 /// What each account has at the start.
 pub const START_BALANCE: i64 = 1000;
-/// How long a client waits for an answer before it takes the server for hanging.
-pub(crate) const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+/// How long a client waits for a response before it takes the server for hanging.
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a round of load did.
 #[derive(Debug, Default, Clone, Copy)]
-pub struct Tally {
+pub struct Stats {
     /// Commits that the server acknowledged.
     pub acknowledged: u64,
-    /// Transactions that the server refused with a reason to try again (40001, 40P01, 55P03).
+    /// Transactions that the server rejected with a retryable error (40001, 40P01, 55P03).
     pub retried: u64,
-    /// Commits that were sent and not answered.
+    /// Commits that were sent and not acknowledged.
     pub open: u64,
 }
 
 /// Creates and fills the tables.
 pub fn setup(target: &Target, workers: usize) -> Result<(), WireError> {
-    let mut wire = Wire::connect(target, ANSWER_LIMIT)?;
+    let mut wire = Wire::connect(target, RESPONSE_TIMEOUT)?;
     for sql in [
         "CREATE TABLE bank_account (id int PRIMARY KEY, balance bigint NOT NULL)",
         "CREATE TABLE bank_counter (id int PRIMARY KEY, n bigint NOT NULL)",
@@ -76,13 +76,15 @@ pub fn setup(target: &Target, workers: usize) -> Result<(), WireError> {
 /// PhantomDB only, behind `setup`: a transfer writes both of its stores, and the large batches go to one after the other.
 pub fn use_both_stores(target: &Target, memory: &mut Memory) -> Result<(), WireError> {
     memory.bulk.changes_store = true;
-    Wire::connect(target, ANSWER_LIMIT)?.simple("ALTER TABLE bank_ledger SET ACCESS METHOD btree").map(drop)
+    Wire::connect(target, RESPONSE_TIMEOUT)?
+        .simple("ALTER TABLE bank_ledger SET ACCESS METHOD btree")
+        .map(drop)
 }
 
 /// A load that runs until it is stopped or the server goes.
 pub struct Running<'scope> {
     stop: &'scope AtomicBool,
-    threads: Vec<std::thread::ScopedJoinHandle<'scope, Result<Tally, String>>>,
+    threads: Vec<std::thread::ScopedJoinHandle<'scope, Result<Stats, String>>>,
 }
 
 /// Starts one thread a worker.
@@ -106,14 +108,14 @@ pub fn start<'scope>(
 
 impl Running<'_> {
     /// Ends the load and adds up what it did; an error that no client should have seen fails the round.
-    pub fn finish(self) -> Result<Tally, String> {
+    pub fn finish(self) -> Result<Stats, String> {
         self.stop.store(true, Ordering::SeqCst);
-        let mut sum = Tally::default();
+        let mut sum = Stats::default();
         for thread in self.threads {
-            let tally = thread.join().map_err(|_| "a worker panicked".to_owned())??;
-            sum.acknowledged += tally.acknowledged;
-            sum.retried += tally.retried;
-            sum.open += tally.open;
+            let stats = thread.join().map_err(|_| "a worker panicked".to_owned())??;
+            sum.acknowledged += stats.acknowledged;
+            sum.retried += stats.retried;
+            sum.open += stats.open;
         }
         Ok(sum)
     }

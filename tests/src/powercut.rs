@@ -1,4 +1,4 @@
-//! Power cuts of a real process: [`Rig`] builds the shim, sets the environment, and after kill -9 takes unsynced
+//! Power cuts of a real process: [`Harness`] builds the shim, sets the environment, and after kill -9 takes unsynced
 //! changes back. The model is in the header of `powercut/shim.c`, the choice of what is lost in [`restore`].
 
 pub mod journal;
@@ -11,18 +11,18 @@ pub use restore::{Loss, restore};
 
 const SHIM: &str = include_str!("../powercut/shim.c");
 
-/// Whether fsync and fdatasync do what they promise.
+/// Whether fsync and fdatasync do what they should.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Syncs {
     /// They do.
     Honest,
-    /// They answer success and make nothing durable: what a test must notice.
+    /// They return success and make nothing durable: what a test must notice.
     Lying,
 }
 
 /// One directory under the shim.
 #[derive(Debug)]
-pub struct Rig {
+pub struct Harness {
     library: PathBuf,
     /// The directory whose changes are noted.
     pub directory: PathBuf,
@@ -30,21 +30,21 @@ pub struct Rig {
     trash: PathBuf,
 }
 
-impl Rig {
-    /// Compiles the shim in `place` and prepares `place/DIRECTORY`. The path is resolved: the shim compares paths.
-    pub fn new(place: &Path, directory: &str) -> Result<Rig, String> {
-        let place = place.canonicalize().map_err(|error| format!("{}: {error}", place.display()))?;
-        let library = crate::shim::compile(&place, "shim", SHIM)?;
-        let rig = Rig {
+impl Harness {
+    /// Compiles the shim in `dir` and prepares `dir/DIRECTORY`. The path is resolved: the shim compares paths.
+    pub fn new(dir: &Path, directory: &str) -> Result<Harness, String> {
+        let dir = dir.canonicalize().map_err(|error| format!("{}: {error}", dir.display()))?;
+        let library = crate::shim::compile(&dir, "shim", SHIM)?;
+        let harness = Harness {
             library,
-            directory: place.join(directory),
-            journal: place.join("journal"),
-            trash: place.join("trash"),
+            directory: dir.join(directory),
+            journal: dir.join("journal"),
+            trash: dir.join("trash"),
         };
-        for path in [&rig.directory, &rig.trash] {
+        for path in [&harness.directory, &harness.trash] {
             fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
-        Ok(rig)
+        Ok(harness)
     }
 
     /// What a process needs to run under the shim.

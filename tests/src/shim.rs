@@ -1,12 +1,12 @@
-//! Small C libraries that are preloaded into the real binary. They are compiled when a rig needs them; a C compiler is
+//! Small C libraries that are preloaded into the real binary. They are compiled when a harness needs them; a C compiler is
 //! needed to build the database anyway.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Compiles `source` to `place/NAME.so`.
-pub fn compile(place: &Path, name: &str, source: &str) -> Result<PathBuf, String> {
-    let (file, library) = (place.join(format!("{name}.c")), place.join(format!("{name}.so")));
+/// Compiles `source` to `dir/NAME.so`.
+pub fn compile(dir: &Path, name: &str, source: &str) -> Result<PathBuf, String> {
+    let (file, library) = (dir.join(format!("{name}.c")), dir.join(format!("{name}.so")));
     std::fs::write(&file, source).map_err(|error| format!("{}: {error}", file.display()))?;
     let output = Command::new("cc")
         .args(["-shared", "-fPIC", "-O2", "-w", "-pthread", "-o"])

@@ -1,5 +1,5 @@
-//! Containment (`@>`) in a table of `jsonb` orders with a GIN index, on PhantomDB and PostgreSQL 15. Each server's
-//! answers are compared with those that it gave without the index, and with the other's.
+//! Containment (`@>`) in a table of `jsonb` orders with a GIN index, on PhantomDB and PostgreSQL 15. Each server's results are
+//! compared with those that it gave without the index, and with the other's.
 
 use std::fmt::{self, Write};
 use std::path::Path;
@@ -91,21 +91,21 @@ impl Order {
 pub fn run(options: &Options) -> Result<(), String> {
     let file = options.stage.cache_dir.join(format!("documents-{}.tsv", options.rows));
     generate::file(&file, options.rows, |id, out| Order::of(id, options.rows).write(id, out))?;
-    let place = launcher::place("documents", &options.stage.work_dir)?;
-    let node = options.stage.phantomdb(place.path())?;
+    let dir = launcher::temp_dir("documents", &options.stage.work_dir)?;
+    let node = options.stage.phantomdb(dir.path())?;
     let ours = measure(options, "phantomdb", node.target(), &file)?;
     drop(node);
     if options.peers.contains(&Engine::Postgres) {
-        let postgres = start_postgres(place.path())?;
+        let postgres = start_postgres(dir.path())?;
         if ours != measure(options, "postgres", &postgres.target, &file)? {
             return Err("PhantomDB's rows differ from PostgreSQL's".into());
         }
-        say(&format!("all {} answers are PostgreSQL's", ours.len()));
+        say(&format!("all {} results are PostgreSQL's", ours.len()));
     }
     Ok(())
 }
 
-/// Loads, indexes and asks; answers the rows of every query.
+/// Loads, indexes and queries; returns the rows of every query.
 fn measure(options: &Options, name: &str, target: &Target, file: &Path) -> Result<Vec<Rows>, String> {
     let wire = &mut connect(target)?;
     let order = |at: u64| Order::of(Dice::of("sought", at).below(options.rows), options.rows);
@@ -119,7 +119,7 @@ fn measure(options: &Options, name: &str, target: &Target, file: &Path) -> Resul
     let (copying, indexing) = (copying.as_secs_f64(), indexing.as_secs_f64());
     say(&format!("{name}: COPY of {} documents {copying:.1} s, CREATE INDEX {indexing:.1} s", options.rows));
 
-    let mut answers = vec![];
+    let mut results = vec![];
     for ((kind, part), (scanned, scan)) in SEARCHES.iter().zip(scans) {
         let runs = (0..options.queries).map(|at| search(wire, &part(&order(at))));
         let runs = runs.collect::<Result<Vec<_>, _>>()?;
@@ -131,9 +131,9 @@ fn measure(options: &Options, name: &str, target: &Target, file: &Path) -> Resul
         say(&format!(
             "  {kind:<18} {found:>4.0} rows: median {middle:>7.2} ms, worst {worst:>7.2} ms, a scan {scan:>6.0} ms"
         ));
-        answers.extend(runs.into_iter().map(|run| run.0));
+        results.extend(runs.into_iter().map(|run| run.0));
     }
-    Ok(answers)
+    Ok(results)
 }
 
 /// The documents that contain a part, and the milliseconds that it took.

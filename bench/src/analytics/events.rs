@@ -1,6 +1,6 @@
 //! One wide table of page views (`bench/events/schema.sql`, made by `rows`) and 43 queries over it
-//! (`bench/events/queries.sql`), of the kinds that ClickBench asks: on PhantomDB and its peers, then on PhantomDB after
-//! a restart and beside a writer.
+//! (`bench/events/queries.sql`), of the kinds that ClickBench runs: on PhantomDB and its peers, then on PhantomDB after a
+//! restart and beside a writer.
 
 mod rows;
 
@@ -11,16 +11,16 @@ use clap::{Args, ValueEnum};
 use launcher::running::Running;
 use launcher::wire::Target;
 
-use super::contest::{Contest, choose};
+use super::comparison::{Comparison, choose};
 use super::disk;
 use super::generate::{self, Dice};
 use super::stage::{self, Stage, connect, start_postgres, statement};
+use crate::paired::beside;
 use crate::report::say;
 use crate::tpch::compare::Exactness;
 use crate::tpch::data::{Tools, copy, timed};
 use crate::tpch::peer::{self, Library, Peer};
 use crate::tpch::{Query, queries_of};
-use crate::turns::beside;
 
 const SCHEMA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/events/schema.sql");
 
@@ -40,7 +40,7 @@ pub struct Options {
     /// Seconds that a query may take.
     #[arg(long, default_value_t = 60)]
     limit: u64,
-    /// The other engines that answer the queries; none if the option has no value.
+    /// The other engines that run the queries; none if the option has no value.
     #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "duckdb")]
     peers: Vec<Engine>,
     /// What else is measured; nothing if the option has no value.
@@ -86,7 +86,7 @@ pub fn run(options: &Options) -> Result<(), String> {
     let file = stage.cache_dir.join(format!("events-{}.tsv", options.rows));
     let maker = rows::Rows::new(options.rows);
     generate::file(&file, options.rows, |id, out| maker.write(id, out))?;
-    let place = launcher::place("events", &stage.work_dir)?;
+    let dir = launcher::temp_dir("events", &stage.work_dir)?;
 
     // PhantomDB is loaded last, so that its first run comes right after its load.
     let mut peers: Vec<Box<dyn Peer>> = vec![];
@@ -95,7 +95,7 @@ pub fn run(options: &Options) -> Result<(), String> {
         peers.push(Box::new(Library::start("duckdb", &python, &[&file, Path::new(SCHEMA)])?));
     }
     let is_peer = options.peers.contains(&Engine::Postgres);
-    let postgres = (is_peer || options.parts.contains(&Part::Load)).then(|| start_postgres(place.path()));
+    let postgres = (is_peer || options.parts.contains(&Part::Load)).then(|| start_postgres(dir.path()));
     let postgres = postgres.transpose()?;
     let mut loads = vec![];
     if let Some(server) = &postgres {
@@ -106,27 +106,27 @@ pub fn run(options: &Options) -> Result<(), String> {
             peers.push(Box::new(options.client("postgres", &server.target)));
         }
     }
-    let mut node = stage.phantomdb(place.path())?;
+    let mut node = stage.phantomdb(dir.path())?;
     loads.push(load("phantomdb", node.target(), &file)?);
     peers.insert(0, Box::new(options.client("phantomdb", node.target())));
 
     // Means of floats depend on the order of addition, also in PostgreSQL.
-    let mut contest = Contest::hold(&queries, &mut peers, options.runs, Exactness::Value);
-    loads.into_iter().for_each(|line| contest.note(line));
-    contest.note(disk::compare(&node, postgres.as_ref().map(|server| &server.target))?);
+    let mut comparison = Comparison::hold(&queries, &mut peers, options.runs, Exactness::Value);
+    loads.into_iter().for_each(|line| comparison.note(line));
+    comparison.note(disk::compare(&node, postgres.as_ref().map(|server| &server.target))?);
     drop((peers, postgres));
     if options.parts.contains(&Part::Restart) {
         node.stop()?;
-        node.revive()?;
-        contest.again("after a restart", &mut options.client("phantomdb", node.target()), 1);
+        node.restart()?;
+        comparison.rerun("after a restart", &mut options.client("phantomdb", node.target()), 1);
     }
     if options.parts.contains(&Part::Writer) {
-        beside_writer(options, &node, &mut contest)?;
+        beside_writer(options, &node, &mut comparison)?;
     }
-    contest.end(options.json.as_deref())
+    comparison.end(options.json.as_deref())
 }
 
-/// Answers a line for the report.
+/// Returns a line for the report.
 fn load(name: &str, target: &Target, file: &Path) -> Result<String, String> {
     statement(target, include_str!("../../events/schema.sql"))?;
     let (rows, copying) = timed(|| copy(target, "events", file, ""))?;
@@ -137,9 +137,9 @@ fn load(name: &str, target: &Target, file: &Path) -> Result<String, String> {
     Ok(line)
 }
 
-/// The writer changes what no answer shows, so that answers can still be compared: `platform` is read only by the query
-/// for whole rows, whose rows are spared.
-fn beside_writer(options: &Options, node: &Running, contest: &mut Contest) -> Result<(), String> {
+/// The writer changes what no result shows, so that results can still be compared: `platform` is read only by the query for
+/// whole rows, whose rows are spared.
+fn beside_writer(options: &Options, node: &Running, comparison: &mut Comparison) -> Result<(), String> {
     let (mut wire, mut dice) = (connect(node.target())?, Dice::of("writer", 0));
     let (began, mut done) = (Instant::now(), 0);
     let update = || {
@@ -151,12 +151,12 @@ fn beside_writer(options: &Options, node: &Running, contest: &mut Contest) -> Re
             .map(drop)
     };
     let queries = || {
-        contest.again("beside a writer", &mut options.client("phantomdb", node.target()), options.runs);
+        comparison.rerun("beside a writer", &mut options.client("phantomdb", node.target()), options.runs);
         Ok(())
     };
     beside(queries, update)?;
     let rate = f64::from(done) / began.elapsed().as_secs_f64();
-    contest.note(format!("the writer made {done} updates, {rate:.0} a second"));
+    comparison.note(format!("the writer made {done} updates, {rate:.0} a second"));
     Ok(())
 }
 

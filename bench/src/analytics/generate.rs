@@ -1,5 +1,5 @@
-//! Files of generated rows in COPY's text form. A row depends on its number and the size of the table alone, so a file
-//! is the same on every machine and is kept for the next run.
+//! Files of generated rows in COPY's text format. A row depends on its number and the size of the table alone, so a file is the
+//! same on every machine and is cached for the next run.
 
 use std::fmt;
 use std::fs::{self, File};

@@ -9,11 +9,11 @@ use tokio::runtime::Runtime;
 
 use super::stage::{Stage, connect, number, rows, start_postgres};
 use crate::isolation::Level;
+use crate::paired::beside;
 use crate::report::{median, say};
-use crate::tpcc::tally::Tally;
-use crate::tpcc::{Scale, consistency, load, terminal, told};
+use crate::tpcc::stats::Stats;
+use crate::tpcc::{Scale, consistency, describe, load, terminal};
 use crate::tpch::{Query, queries_of};
-use crate::turns::beside;
 
 /// Adds a payment of nothing, which none of TPC-C's conditions counts.
 const MARK: &str = "INSERT INTO history VALUES (1, 1, 1, 1, 1, now(), 0, '(mark)')";
@@ -55,12 +55,12 @@ enum Engine {
 
 pub fn run(options: &Options) -> Result<(), String> {
     let runtime = Runtime::new().map_err(|error| error.to_string())?;
-    let place = launcher::place("mixed", &options.stage.work_dir)?;
-    let node = options.stage.phantomdb(place.path())?;
+    let dir = launcher::temp_dir("mixed", &options.stage.work_dir)?;
+    let node = options.stage.phantomdb(dir.path())?;
     measure(options, &runtime, "phantomdb", node.target())?;
     drop(node);
     if options.peers.contains(&Engine::Postgres) {
-        let postgres = start_postgres(place.path())?;
+        let postgres = start_postgres(dir.path())?;
         measure(options, &runtime, "postgres", &postgres.target)?;
     }
     Ok(())
@@ -69,7 +69,7 @@ pub fn run(options: &Options) -> Result<(), String> {
 fn measure(options: &Options, runtime: &Runtime, name: &str, target: &Target) -> Result<(), String> {
     let scale = Scale::new(options.warehouses, options.percent);
     let loaded = runtime.block_on(load::load(target, scale));
-    let taken = loaded.map_err(|error| format!("loading {name}: {}", told(&error)))?;
+    let taken = loaded.map_err(|error| format!("loading {name}: {}", describe(&error)))?;
     say(&format!("{name}: {} warehouses loaded in {:.0} s", scale.warehouses, taken.as_secs_f64()));
 
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
@@ -78,27 +78,27 @@ fn measure(options: &Options, runtime: &Runtime, name: &str, target: &Target) ->
         || runtime.block_on(terminal::run(target, scale, Level::ReadCommitted, terminals, warm_up, time));
     let mut stream = Stream::open(target)?;
     let (mut alone, mut mixed) = (vec![], vec![]);
-    for turn in 0..options.runs {
+    for iteration in 0..options.runs {
         // The tables grow, so who goes first alternates.
-        for with_queries in [turn % 2 == 1, turn % 2 == 0] {
-            let tally = if with_queries { beside(transactions, || stream.step())? } else { transactions()? };
+        for with_queries in [iteration % 2 == 1, iteration % 2 == 0] {
+            let stats = if with_queries { beside(transactions, || stream.step())? } else { transactions()? };
             let (runs, how) =
                 if with_queries { (&mut mixed, "beside queries") } else { (&mut alone, "alone") };
-            let rate = tally.transactions() as f64 / time.as_secs_f64();
-            say(&format!("{name}, {how}: {rate:.0} transactions a second, p99 {:.1} ms", tally.p99()));
-            runs.push(tally);
+            let rate = stats.transactions() as f64 / time.as_secs_f64();
+            say(&format!("{name}, {how}: {rate:.0} transactions a second, p99 {:.1} ms", stats.p99()));
+            runs.push(stats);
         }
     }
 
-    let orders = alone.iter().chain(&mixed).map(|tally| tally.orders).sum();
+    let orders = alone.iter().chain(&mixed).map(|stats| stats.orders).sum();
     let broken =
-        runtime.block_on(consistency::broken(target, scale, orders)).map_err(|error| told(&error))?;
+        runtime.block_on(consistency::broken(target, scale, orders)).map_err(|error| describe(&error))?;
     if !broken.is_empty() {
         return Err(format!("{name}: {}", broken.join("; ")));
     }
-    let ratio = |figure: fn(&Tally) -> f64| median(&mixed, figure) / median(&alone, figure);
-    let (throughput, p99) = (ratio(|tally| tally.transactions() as f64), ratio(Tally::p99));
-    let rate = stream.asked as f64 / ((warm_up + time).as_secs_f64() * options.runs as f64);
+    let ratio = |measurement: fn(&Stats) -> f64| median(&mixed, measurement) / median(&alone, measurement);
+    let (throughput, p99) = (ratio(|stats| stats.transactions() as f64), ratio(Stats::p99));
+    let rate = stream.requested as f64 / ((warm_up + time).as_secs_f64() * options.runs as f64);
     say(&format!("{name}: beside {rate:.1} queries a second, throughput {throughput:.2}x, p99 {p99:.2}x"));
     say(&format!(
         "{name}: {} commits were each in the next query, and no order was seen in part",
@@ -107,24 +107,24 @@ fn measure(options: &Options, runtime: &Runtime, name: &str, target: &Target) ->
     Ok(())
 }
 
-/// The analytic client. Its round begins with two queries whose answers are known.
+/// The analytic client. Its round begins with two queries whose results are known.
 struct Stream {
     reader: Wire,
     writer: Wire,
     queries: Vec<Query>,
-    asked: usize,
+    requested: usize,
     marks: i64,
 }
 
 impl Stream {
     fn open(target: &Target) -> Result<Stream, String> {
         let queries = queries_of(include_str!("../../mixed/queries.sql"));
-        Ok(Stream { reader: connect(target)?, writer: connect(target)?, queries, asked: 0, marks: 0 })
+        Ok(Stream { reader: connect(target)?, writer: connect(target)?, queries, requested: 0, marks: 0 })
     }
 
     fn step(&mut self) -> Result<(), String> {
-        let at = self.asked % (2 + self.queries.len());
-        self.asked += 1;
+        let at = self.requested % (2 + self.queries.len());
+        self.requested += 1;
         match at {
             0 => {
                 rows(&mut self.writer, MARK)?;

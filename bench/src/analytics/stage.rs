@@ -1,4 +1,4 @@
-//! The options that the analytic rigs share, and the servers that follow from them.
+//! The options that the analytic harnesses share, and the servers that follow from them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use launcher::wire::{Target, Wire};
 use crate::tpch::peer::Rows;
 
 /// How long a statement that is not measured may take: loading and indexing among them.
-const PATIENCE: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Where and how servers run.
 #[derive(Args)]
@@ -36,26 +36,26 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Starts PhantomDB with its data below `place`.
-    pub fn phantomdb(&self, place: &Path) -> Result<Running, String> {
-        let mut node = Phantomdb::new(&self.binary, &place.join("phantomdb"));
+    /// Starts PhantomDB with its data below `dir`.
+    pub fn phantomdb(&self, dir: &Path) -> Result<Running, String> {
+        let mut node = Phantomdb::new(&self.binary, &dir.join("phantomdb"));
         node.arguments.extend(self.memory.iter().map(|memory| format!("--memory={memory}")));
         node.arguments.extend_from_slice(&self.start_args);
         Ok(Running::start(node)?)
     }
 }
 
-/// Starts PostgreSQL 15 with its data below `place`.
-pub fn start_postgres(place: &Path) -> Result<Server, String> {
+/// Starts PostgreSQL 15 with its data below `dir`.
+pub fn start_postgres(dir: &Path) -> Result<Server, String> {
     let missing = "PostgreSQL's server programs are not installed (Debian: postgresql-15)";
     let programs = Postgres::find().ok_or(missing)?;
-    postgres::open_to_others(place)?;
-    Ok(postgres::start_peer(&programs, &place.join("postgres"), "4GB")?)
+    postgres::open_to_others(dir)?;
+    Ok(postgres::start_peer(&programs, &dir.join("postgres"), "4GB")?)
 }
 
 /// A connection for statements that may take long.
 pub fn connect(target: &Target) -> Result<Wire, String> {
-    Wire::connect(target, PATIENCE).map_err(|error| error.to_string())
+    Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())
 }
 
 /// The rows of the last of some statements.
@@ -63,7 +63,7 @@ pub fn rows(wire: &mut Wire, sql: &str) -> Result<Rows, String> {
     Ok(wire.simple(sql).map_err(|error| error.to_string())?.pop().unwrap_or_default().rows)
 }
 
-/// The one whole number that a query answers.
+/// The one whole number that a query returns.
 pub fn number(wire: &mut Wire, sql: &str) -> Result<i64, String> {
     let rows = rows(wire, sql)?;
     let number = rows.iter().flatten().flatten().next().and_then(|text| text.parse().ok());

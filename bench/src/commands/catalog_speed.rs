@@ -1,5 +1,5 @@
-//! `bench catalog-speed`: how long the questions take that clients ask the system catalogs, on PhantomDB and on a PostgreSQL 15,
-//! in turns (`catalog/queries.sql`).
+//! `bench catalog-speed`: the latency of clients' queries on the system catalogs, on PhantomDB and on a PostgreSQL 15,
+//! alternately (`catalog/queries.sql`).
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -10,21 +10,21 @@ use launcher::postgres::Postgres;
 use launcher::wire::{Target, Wire, WireError};
 use launcher::{LaunchError, Server};
 
-/// The longest that one statement may take.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// Timeout of one statement.
+const TIMEOUT: Duration = Duration::from_secs(120);
 const SCHEMA: &str = include_str!("../../catalog/schema.sql");
 const QUERIES: &str = include_str!("../../catalog/queries.sql");
 /// What stands for the OIDs of objects in the queries.
 const OBJECTS: [(&str, &str); 3] =
     [(":rel", "'item_1'::regclass"), (":owner", "'owner_1'::regclass"), (":type", "'state_1'::regtype")];
 
-/// Questions to the system catalogs on two servers.
+/// Queries on the system catalogs on two servers.
 #[derive(Args)]
 pub(crate) struct Options {
     /// PhantomDB's binary; without it PostgreSQL is compared with itself.
     #[arg(long)]
     binary: Option<PathBuf>,
-    /// How often each side is asked.
+    /// How often each side runs a query.
     #[arg(long, default_value_t = 15)]
     runs: usize,
     /// Sets of two tables, a view and a type that the database has.
@@ -54,13 +54,13 @@ fn questions(only: &str) -> Vec<Question> {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let place = tempfile::Builder::new().prefix("phantomdb-catalog-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-catalog-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
     let ours = match &options.binary {
-        Some(binary) => ready(Phantomdb::new(binary, &place.path().join("phantomdb")).start())?,
-        None => postgres(place.path(), "other")?,
+        Some(binary) => ready(Phantomdb::new(binary, &dir.path().join("phantomdb")).start())?,
+        None => postgres(dir.path(), "other")?,
     };
-    let theirs = postgres(place.path(), "postgres")?;
+    let theirs = postgres(dir.path(), "postgres")?;
     let sides = [&ours, &theirs];
     for server in sides {
         fill(&server.target, options.tables).map_err(|error| error.to_string())?;
@@ -72,7 +72,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         let mut rows = [0; 2];
         for _ in 0..options.runs {
             for (side, server) in sides.into_iter().enumerate() {
-                let (time, count) = ask(&server.target, question.sql)
+                let (time, count) = run_query(&server.target, question.sql)
                     .map_err(|error| format!("{}: {error}", question.name))?;
                 times[side].push(time);
                 rows[side] = count;
@@ -100,22 +100,22 @@ fn median(mut times: Vec<Duration>) -> f64 {
     times.get(times.len() / 2).map_or(0.0, |time| time.as_secs_f64() * 1e3)
 }
 
-/// Asks on a new connection, as a client does that has just come: the time, and how many rows there were.
-fn ask(target: &Target, sql: &str) -> Result<(Duration, usize), WireError> {
-    let mut wire = Wire::connect(target, PATIENCE)?;
+/// Runs the query on a new connection, as a client does that has just come: the time, and how many rows there were.
+fn run_query(target: &Target, sql: &str) -> Result<(Duration, usize), WireError> {
+    let mut wire = Wire::connect(target, TIMEOUT)?;
     let mut sql = sql.to_owned();
     for (name, value) in OBJECTS {
         if sql.contains(name) {
             let oid = wire.simple(&format!("SELECT {value}::oid"))?;
-            let oid = oid.first().and_then(|answer| answer.single()).unwrap_or("0").to_owned();
+            let oid = oid.first().and_then(|result| result.single()).unwrap_or("0").to_owned();
             sql = sql.replace(name, &oid);
         }
     }
     // PostgreSQL's compiler takes longer than such queries: drivers switch it off.
     wire.simple("SET jit = off")?;
     let began = Instant::now();
-    let answers = wire.simple(&sql)?;
-    Ok((began.elapsed(), answers.first().map_or(0, |answer| answer.rows.len())))
+    let results = wire.simple(&sql)?;
+    Ok((began.elapsed(), results.first().map_or(0, |result| result.rows.len())))
 }
 
 fn ready(started: Result<Server, LaunchError>) -> Result<Server, String> {
@@ -124,18 +124,18 @@ fn ready(started: Result<Server, LaunchError>) -> Result<Server, String> {
     Ok(server)
 }
 
-fn postgres(place: &Path, name: &str) -> Result<Server, String> {
+fn postgres(dir: &Path, name: &str) -> Result<Server, String> {
     use std::os::unix::fs::PermissionsExt;
-    std::fs::set_permissions(place, std::fs::Permissions::from_mode(0o755))
+    std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o755))
         .map_err(|error| error.to_string())?;
     let programs = Postgres::find().ok_or("PostgreSQL 15 is not installed")?;
-    let postgres = Postgres::new(&programs, &place.join(name));
+    let postgres = Postgres::new(&programs, &dir.join(name));
     postgres.init().map_err(|error| error.to_string())?;
     ready(postgres.start())
 }
 
 fn fill(target: &Target, tables: u32) -> Result<(), WireError> {
-    let mut wire = Wire::connect(target, PATIENCE)?;
+    let mut wire = Wire::connect(target, TIMEOUT)?;
     let schema = SCHEMA.lines().filter(|line| !line.starts_with("--")).collect::<Vec<_>>().join("\n");
     (1..=tables).try_for_each(|n| wire.simple(&schema.replace("_N", &format!("_{n}"))).map(drop))?;
     wire.simple("ANALYZE").map(drop)

@@ -1,5 +1,5 @@
-//! `bench cliffs`: work that leaves garbage behind, on PhantomDB and on a PostgreSQL 15 in turns. Whoever steps over his
-//! garbage again and again gets slower the longer it goes on: so the last turns count beside the first ones.
+//! `bench cliffs`: work that leaves garbage behind, on PhantomDB and on a PostgreSQL 15 alternately. A server that repeatedly
+//! scans its garbage slows down over time, so the last iterations are compared with the first ones.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -11,8 +11,8 @@ use launcher::phantomdb::Phantomdb;
 use launcher::postgres::{Postgres, open_to_others, start_peer};
 use launcher::wire::{Target, Wire, WireError};
 
-/// The longest that one statement may take.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// Timeout of one statement.
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Jobs that the producer of a queue adds at once, and keeps there.
 const JOBS: u64 = 1_000;
 
@@ -22,10 +22,10 @@ pub(crate) struct Options {
     /// PhantomDB's binary; without it PostgreSQL is compared with itself.
     #[arg(long)]
     binary: Option<PathBuf>,
-    /// Turns of each side for each kind of work.
-    #[arg(long, default_value_t = 6)]
-    turns: usize,
-    /// Length of one turn with the queue; ten minutes of it are 60 turns of 10 s.
+    /// Iterations of each side for each kind of work.
+    #[arg(long, alias = "turns", default_value_t = 6)]
+    iterations: usize,
+    /// Length of one iteration with the queue; ten minutes of it are 60 iterations of 10 s.
     #[arg(long, default_value_t = 10)]
     seconds: u64,
     /// Clients that take jobs from the queue.
@@ -53,9 +53,9 @@ struct Work {
     name: &'static str,
     /// Run once a side.
     before: &'static str,
-    /// `{n}` counts on over all turns.
+    /// `{n}` counts on over all iterations.
     step: &'static str,
-    /// Steps of a turn.
+    /// Steps of one iteration.
     steps: u64,
 }
 
@@ -115,39 +115,42 @@ const WORKS: [Work; 8] = [
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
-    let place = tempfile::Builder::new().prefix("phantomdb-cliffs-").tempdir_in(&options.work_dir)?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-cliffs-").tempdir_in(&options.work_dir)?;
     if let Some((binary, minutes)) = options.binary.as_ref().zip(options.queue_minutes) {
-        return steady_queue(binary, place.path(), minutes, options);
+        return steady_queue(binary, dir.path(), minutes, options);
     }
-    open_to_others(place.path())?;
+    open_to_others(dir.path())?;
     let programs = Postgres::find().ok_or("PostgreSQL 15 is not installed")?;
-    let peer = |name: &str| start_peer(&programs, &place.path().join(name), "1GB");
+    let peer = |name: &str| start_peer(&programs, &dir.path().join(name), "1GB");
     let ours = match &options.binary {
-        Some(binary) => start(binary, &place.path().join("phantomdb"), &[])?,
+        Some(binary) => start(binary, &dir.path().join("phantomdb"), &[])?,
         None => peer("other")?,
     };
     let theirs = peer("postgres")?;
     let sides = [&ours.target, &theirs.target];
-    println!("{:<40} {:>20} {:>20}   ratio", "a second: first turns, last turns", "PhantomDB", "PostgreSQL");
+    println!(
+        "{:<40} {:>20} {:>20}   ratio",
+        "a second: first and last iterations", "PhantomDB", "PostgreSQL"
+    );
     for work in WORKS.iter().filter(|work| work.name.contains(&options.only)) {
         let mut clients = [begin(work, sides[0])?, begin(work, sides[1])?];
-        report(work.name, options.turns, |turn, side| repeat(work, &mut clients[side], turn))?;
+        report(work.name, options.iterations, |iteration, side| repeat(work, &mut clients[side], iteration))?;
     }
     let neighbours = "MB written for 20 small neighbours";
     if let Some(binary) = options.binary.as_ref().filter(|_| neighbours.contains(&options.only)) {
         // Dropped tables are erased once no snapshot may read them: that has to come within the measure.
-        let ours = start(binary, &place.path().join("neighbours"), &["--gc-ttl=5s"])?;
+        let ours = start(binary, &dir.path().join("neighbours"), &["--gc-ttl=5s"])?;
         println!("{neighbours:<40} {:>20.1}", written_for_neighbours(&ours)? as f64 / 1e6);
     }
     let queue = "take jobs from a queue";
     if queue.contains(&options.only) {
         for side in sides {
-            let mut client = Wire::connect(side, PATIENCE)?;
+            let mut client = Wire::connect(side, TIMEOUT)?;
             client.simple(
                 "CREATE TABLE jobs (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload text)",
             )?;
         }
-        report(queue, options.turns, |_, side| take_jobs(sides[side], options))?;
+        report(queue, options.iterations, |_, side| take_jobs(sides[side], options))?;
     }
     Ok(())
 }
@@ -156,20 +159,20 @@ pub(crate) fn run(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn steady_queue(
     binary: &Path,
-    place: &Path,
+    dir: &Path,
     minutes: u32,
     options: &Options,
 ) -> Result<(), Box<dyn std::error::Error>> {
     let (rate, workers) = (options.queue_rate, options.workers);
-    let server = start(binary, &place.join("phantomdb"), &[])?;
+    let server = start(binary, &dir.join("phantomdb"), &[])?;
     let queue = Queue { target: &server.target, rate, workers };
     queue.create(&options.queue_method)?;
     println!(
         "minute  jobs a second  speed (jobs a second waited)  of a new queue's  median µs   p99 µs  table kB"
     );
     for number in 1..=minutes {
-        let folder = tempfile::tempdir_in(place)?;
-        let new_server = start(binary, &folder.path().join("phantomdb"), &[])?;
+        let directory = tempfile::tempdir_in(dir)?;
+        let new_server = start(binary, &directory.path().join("phantomdb"), &[])?;
         let new_queue = Queue { target: &new_server.target, rate, workers };
         new_queue.create(&options.queue_method)?;
         let (minute, first) = std::thread::scope(|threads| {
@@ -193,26 +196,26 @@ fn steady_queue(
 fn start(binary: &Path, data: &Path, arguments: &[&str]) -> Result<launcher::Server, launcher::LaunchError> {
     let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
     let mut server = Phantomdb { arguments, ..Phantomdb::new(binary, data) }.start()?;
-    server.wait_ready(PATIENCE)?;
+    server.wait_ready(TIMEOUT)?;
     Ok(server)
 }
 
-/// Both sides in turns; the medians of the first and the last third, and their ratio in the end.
+/// Both sides alternately; the medians of the first and the last third, and their ratio in the end.
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn report(
     name: &str,
-    turns: usize,
+    iterations: usize,
     mut rate: impl FnMut(usize, usize) -> Result<f64, WireError>,
 ) -> Result<(), WireError> {
     let mut rates = [vec![], vec![]];
-    for turn in 0..turns {
+    for iteration in 0..iterations {
         // Each side goes first as often as the other one.
-        for side in [turn % 2, 1 - turn % 2] {
-            rates[side].push(rate(turn, side)?);
+        for side in [iteration % 2, 1 - iteration % 2] {
+            rates[side].push(rate(iteration, side)?);
         }
     }
-    let third = turns.div_ceil(3);
-    let [ours, theirs] = rates.map(|rates| [median(&rates[..third]), median(&rates[turns - third..])]);
+    let third = iterations.div_ceil(3);
+    let [ours, theirs] = rates.map(|rates| [median(&rates[..third]), median(&rates[iterations - third..])]);
     let shown = |[first, last]: [f64; 2]| format!("{first:.0}, {last:.0}");
     println!("{name:<40} {:>20} {:>20}   {:.2}", shown(ours), shown(theirs), ours[1] / theirs[1]);
     Ok(())
@@ -225,7 +228,7 @@ fn median(rates: &[f64]) -> f64 {
 }
 
 fn begin(work: &Work, target: &Target) -> Result<Wire, WireError> {
-    let mut client = Wire::connect(target, PATIENCE)?;
+    let mut client = Wire::connect(target, TIMEOUT)?;
     run_each(&mut client, work.before)?;
     Ok(client)
 }
@@ -236,10 +239,10 @@ fn run_each(client: &mut Wire, statements: &str) -> Result<(), WireError> {
 }
 
 /// Steps a second.
-fn repeat(work: &Work, client: &mut Wire, turn: usize) -> Result<f64, WireError> {
+fn repeat(work: &Work, client: &mut Wire, iteration: usize) -> Result<f64, WireError> {
     let began = Instant::now();
     for step in 0..work.steps {
-        let n = turn as u64 * work.steps + step;
+        let n = iteration as u64 * work.steps + step;
         run_each(client, &work.step.replace("{n}", &n.to_string()))?;
     }
     Ok(work.steps as f64 / began.elapsed().as_secs_f64())
@@ -247,7 +250,7 @@ fn repeat(work: &Work, client: &mut Wire, turn: usize) -> Result<f64, WireError>
 
 /// Bytes that a server's process writes for small tables that come and go beside one of 4 million rows.
 fn written_for_neighbours(server: &launcher::Server) -> Result<u64, Box<dyn std::error::Error>> {
-    let mut client = Wire::connect(&server.target, PATIENCE)?;
+    let mut client = Wire::connect(&server.target, TIMEOUT)?;
     run_each(
         &mut client,
         "CREATE TABLE large (id int PRIMARY KEY, note text); \
@@ -272,7 +275,7 @@ fn written_at_rest(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
             .find_map(|line| line.strip_prefix("write_bytes: "))
             .ok_or("no write_bytes")?
             .parse()?;
-        if last.replace(now).is_some_and(|last| now - last < 1_000_000) || began.elapsed() > PATIENCE {
+        if last.replace(now).is_some_and(|last| now - last < 1_000_000) || began.elapsed() > TIMEOUT {
             return Ok(now);
         }
         std::thread::sleep(Duration::from_secs(10));
@@ -284,7 +287,7 @@ fn take_jobs(target: &Target, options: &Options) -> Result<f64, WireError> {
     let (done, taken) = (AtomicBool::new(false), AtomicU64::new(0));
     let fill = format!("INSERT INTO jobs (payload) SELECT repeat('x', 100) FROM generate_series(1, {JOBS})");
     let produce = || -> Result<(), WireError> {
-        let mut client = Wire::connect(target, PATIENCE)?;
+        let mut client = Wire::connect(target, TIMEOUT)?;
         let mut added = 0;
         while !done.load(Relaxed) {
             if added < taken.load(Relaxed) + JOBS {
@@ -296,10 +299,10 @@ fn take_jobs(target: &Target, options: &Options) -> Result<f64, WireError> {
         Ok(())
     };
     let work = || -> Result<(), WireError> {
-        let mut client = Wire::connect(target, PATIENCE)?;
+        let mut client = Wire::connect(target, TIMEOUT)?;
         while !done.load(Relaxed) {
-            let answers = client.simple(TAKE)?;
-            let one = answers.last().is_some_and(|answer| answer.tag == "DELETE 1");
+            let results = client.simple(TAKE)?;
+            let one = results.last().is_some_and(|result| result.tag == "DELETE 1");
             taken.fetch_add(u64::from(one), Relaxed);
         }
         Ok(())

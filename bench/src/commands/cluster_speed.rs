@@ -11,7 +11,7 @@ use launcher::postgres::Postgres;
 
 const NODES: usize = 3;
 
-/// pgbench, prepared, on two sides in turns: medians and their ratios.
+/// pgbench, prepared, on two sides alternately: medians and their ratios.
 #[derive(Args)]
 pub(crate) struct Options {
     /// PhantomDB's binary.
@@ -69,13 +69,13 @@ enum Part {
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let place = launcher::place("cluster-speed", &options.work_dir)?;
-    measure_all(options, place.path())
-        .map_err(|error| format!("{error}\ndata and logs are in {}", place.keep().display()))
+    let dir = launcher::temp_dir("cluster-speed", &options.work_dir)?;
+    measure_all(options, dir.path())
+        .map_err(|error| format!("{error}\ndata and logs are in {}", dir.keep().display()))
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn measure_all(options: &Options, place: &Path) -> Result<(), String> {
+fn measure_all(options: &Options, dir: &Path) -> Result<(), String> {
     let sizes = Sizes {
         programs: Postgres::find().ok_or("PostgreSQL 15 is not installed (Debian: postgresql-15)")?,
         scale: options.scale,
@@ -86,7 +86,7 @@ fn measure_all(options: &Options, place: &Path) -> Result<(), String> {
     };
     let mut shared = None;
     for part in Part::value_variants().iter().filter(|part| is_chosen(options, **part)) {
-        let report = measure(options, &sizes, *part, place, &mut shared);
+        let report = measure(options, &sizes, *part, dir, &mut shared);
         println!("{part:?}\n{}\n", report.map_err(|error| format!("{part:?}: {error}"))?);
     }
     Ok(())
@@ -99,20 +99,20 @@ fn is_chosen(options: &Options, part: Part) -> bool {
     }
 }
 
-/// `shared` is the cluster, which the first part that needs it founds and loads.
+/// `shared` is the cluster, which the first part that needs it bootstraps and loads.
 fn measure(
     options: &Options,
     sizes: &Sizes,
     part: Part,
-    place: &Path,
+    dir: &Path,
     shared: &mut Option<Cluster>,
 ) -> Result<String, String> {
     let node = |binary: &Path, name: &str| -> Result<Phantomdb, String> {
-        Ok(cluster::model(binary, &place.join(name), &options.start_args)?)
+        Ok(cluster::model(binary, &dir.join(name), &options.start_args)?)
     };
     let found = || -> Result<Cluster, String> {
         let mut cluster = Cluster::on_loopback(&node(&options.binary, "cluster")?, NODES)?;
-        let leader = cluster.wait_whole()?;
+        let leader = cluster.wait_healthy()?;
         sizes.load(&cluster.target(leader))?;
         Ok(cluster)
     };
@@ -127,7 +127,7 @@ fn measure(
         }
         Part::Relayed => on_cluster(&|cluster| pairs::relayed(sizes, cluster)),
         Part::Replicated => {
-            on_cluster(&|cluster| pairs::replicated(sizes, cluster, place, &options.shared_buffers))
+            on_cluster(&|cluster| pairs::replicated(sizes, cluster, dir, &options.shared_buffers))
         }
         Part::Analytics => {
             let tools = Tools::install_generator(&options.cache_dir.join("tools"))?;

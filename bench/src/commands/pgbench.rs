@@ -1,18 +1,18 @@
-//! `bench pgbench`: pgbench on PhantomDB and PostgreSQL 15, in turns, on this machine. See bench/README.md.
+//! `bench pgbench`: pgbench on PhantomDB and PostgreSQL 15, alternately, on this machine. See bench/README.md.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use bench::paired::{Side, alternate, balance_check, statement};
 use bench::pgbench::{self, Cell, Protocol, Script};
 use bench::report::{self, Row};
-use bench::turns::{Side, alternate, balance_check, statement};
 use clap::Args;
 use launcher::phantomdb::{self, Phantomdb};
 use launcher::postgres::{self, Postgres};
 use launcher::{LaunchError, Server};
 use serde::Serialize;
 
-/// pgbench on PhantomDB and PostgreSQL 15 in turns: medians, ratios, server CPU per transaction.
+/// pgbench on PhantomDB and PostgreSQL 15 alternately: medians, ratios, server CPU per transaction.
 #[derive(Args)]
 pub(crate) struct Options {
     /// PhantomDB's binary; without it PostgreSQL runs against PostgreSQL (shows the noise of this machine).
@@ -74,12 +74,11 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         options.pg_bin.clone().or_else(Postgres::find).ok_or(
             "PostgreSQL 15's server programs are not installed (Debian: apt-get install postgresql-15)",
         )?;
-    let place = tempfile::Builder::new().prefix("phantomdb-bench-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    postgres::open_to_others(place.path()).map_err(|error| error.to_string())?;
-    let (subject, http) =
-        start_subject(options, &programs, place.path()).map_err(|error| error.to_string())?;
-    let peer = postgres::start_peer(&programs, &place.path().join("peer"), &options.shared_buffers)
+    let dir = tempfile::Builder::new().prefix("phantomdb-bench-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    postgres::open_to_others(dir.path()).map_err(|error| error.to_string())?;
+    let (subject, http) = start_subject(options, &programs, dir.path()).map_err(|error| error.to_string())?;
+    let peer = postgres::start_peer(&programs, &dir.path().join("peer"), &options.shared_buffers)
         .map_err(|error| error.to_string())?;
     let subject_name = if options.binary.is_some() { "phantomdb" } else { "postgres-2" };
     let program = programs.join("pgbench");
@@ -138,13 +137,13 @@ fn cells(options: &Options) -> Vec<Cell> {
 fn start_subject(
     options: &Options,
     programs: &Path,
-    place: &Path,
+    dir: &Path,
 ) -> Result<(Server, Option<u16>), LaunchError> {
     let Some(binary) = &options.binary else {
-        let server = postgres::start_peer(programs, &place.join("subject"), &options.shared_buffers)?;
+        let server = postgres::start_peer(programs, &dir.join("subject"), &options.shared_buffers)?;
         return Ok((server, None));
     };
-    let mut node = Phantomdb::new(binary, &place.join("phantomdb"));
+    let mut node = Phantomdb::new(binary, &dir.join("phantomdb"));
     node.arguments.clone_from(&options.start_args);
     let (mut server, http) = node.start_with_http()?;
     server.wait_ready(Duration::from_secs(60))?;

@@ -1,12 +1,12 @@
-//! `bench tpcc`: the transactions of TPC-C on PhantomDB and PostgreSQL 15 in turns. See bench/README.md.
+//! `bench tpcc`: the transactions of TPC-C on PhantomDB and PostgreSQL 15 alternately. See bench/README.md.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bench::cpu;
 use bench::isolation::Level;
-use bench::tpcc::tally::{Latency, Tally};
-use bench::tpcc::{Scale, consistency, load, terminal, told};
+use bench::tpcc::stats::{Latency, Stats};
+use bench::tpcc::{Scale, consistency, describe, load, terminal};
 use clap::Args;
 use launcher::phantomdb::{self, Phantomdb};
 use launcher::postgres::{self, Postgres};
@@ -14,7 +14,7 @@ use launcher::{LaunchError, Server};
 use serde::Serialize;
 use tokio::runtime::Runtime;
 
-/// TPC-C's transactions without think time: tpmC, latencies, refused attempts, consistency.
+/// TPC-C's transactions without think time: tpmC, latencies, rejected attempts, consistency.
 #[derive(Args)]
 pub(crate) struct Options {
     /// PhantomDB's binary; without it PostgreSQL alone is measured.
@@ -77,9 +77,11 @@ struct Run {
     server: &'static str,
     level: &'static str,
     tpmc: f64,
-    refused_percent: f64,
-    refused: std::collections::BTreeMap<String, u64>,
-    /// Server processor time per transaction in microseconds.
+    #[serde(rename = "refused_percent")]
+    rejected_percent: f64,
+    #[serde(rename = "refused")]
+    rejected: std::collections::BTreeMap<String, u64>,
+    /// Server CPU time per transaction in microseconds.
     cpu_us: f64,
     latencies: Vec<Latency>,
 }
@@ -90,20 +92,20 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
-    let place = tempfile::Builder::new().prefix("phantomdb-tpcc-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-tpcc-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
     let scale = Scale::new(options.warehouses, options.percent);
-    let mut sides = start(options, place.path()).map_err(|error| error.to_string())?;
+    let mut sides = start(options, dir.path()).map_err(|error| error.to_string())?;
     for side in &sides {
         let loaded = runtime.block_on(load::load(&side.server.target, scale));
-        let time = loaded.map_err(|error| format!("loading {}: {}", side.name, told(&error)))?;
+        let time = loaded.map_err(|error| format!("loading {}: {}", side.name, describe(&error)))?;
         println!("{}: {} warehouses loaded in {:.0} s", side.name, scale.warehouses, time.as_secs_f64());
     }
     let mut runs = Vec::new();
     for level in &options.levels {
-        for turn in 0..options.runs {
+        for iteration in 0..options.runs {
             // Who goes first alternates.
-            if turn > 0 {
+            if iteration > 0 {
                 sides.reverse();
             }
             for side in &mut sides {
@@ -121,12 +123,12 @@ fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
     let mut faults = Vec::new();
     for side in &sides {
         let broken = runtime.block_on(consistency::broken(&side.server.target, scale, side.orders));
-        let broken = broken.map_err(|error| format!("checking {}: {}", side.name, told(&error)))?;
+        let broken = broken.map_err(|error| format!("checking {}: {}", side.name, describe(&error)))?;
         faults.extend(broken.into_iter().map(|condition| format!("{}: {condition}", side.name)));
     }
-    // The level promises it: a conflict is settled by waiting and reading again.
-    let refused = |run: &&Run| run.level == Level::ReadCommitted.sql() && run.refused.contains_key("40001");
-    faults.extend(runs.iter().filter(refused).map(|run| format!("{}: 40001 at READ COMMITTED", run.server)));
+    // The level guarantees it: a conflict is settled by waiting and reading again.
+    let rejected = |run: &&Run| run.level == Level::ReadCommitted.sql() && run.rejected.contains_key("40001");
+    faults.extend(runs.iter().filter(rejected).map(|run| format!("{}: 40001 at READ COMMITTED", run.server)));
     if !faults.is_empty() {
         return Err(faults.join("\n  "));
     }
@@ -137,10 +139,10 @@ fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
     Ok(())
 }
 
-fn start(options: &Options, place: &Path) -> Result<Vec<Side>, LaunchError> {
+fn start(options: &Options, dir: &Path) -> Result<Vec<Side>, LaunchError> {
     let mut sides = Vec::new();
     if let Some(binary) = &options.binary {
-        let mut node = Phantomdb::new(binary, &place.join("phantomdb"));
+        let mut node = Phantomdb::new(binary, &dir.join("phantomdb"));
         node.arguments.clone_from(&options.start_args);
         let (mut server, http) = node.start_with_http()?;
         server.wait_ready(Duration::from_secs(60))?;
@@ -149,8 +151,8 @@ fn start(options: &Options, place: &Path) -> Result<Vec<Side>, LaunchError> {
     if !options.alone {
         let missing = || LaunchError::Failed("PostgreSQL 15's server programs are not installed".into());
         let programs = options.pg_bin.clone().or_else(Postgres::find).ok_or_else(missing)?;
-        postgres::open_to_others(place)?;
-        let server = postgres::start_peer(&programs, &place.join("postgres"), &options.shared_buffers)?;
+        postgres::open_to_others(dir)?;
+        let server = postgres::start_peer(&programs, &dir.join("postgres"), &options.shared_buffers)?;
         sides.push(Side { name: "postgres", server, http: None, orders: 0 });
     }
     Ok(sides)
@@ -166,29 +168,29 @@ fn measure(
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
     let target = &side.server.target;
     let before = cpu::of_tree(side.server.pid());
-    let tally: Tally = runtime
+    let stats: Stats = runtime
         .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time))
         .map_err(|error| format!("{} at {}: {error}", side.name, level.sql()))?;
     let used = cpu::of_tree(side.server.pid()).saturating_sub(before);
-    side.orders += tally.orders;
-    // Warming up uses the processor too: its share of the time is taken off.
+    side.orders += stats.orders;
+    // Warming up uses the CPU too: its share of the time is taken off.
     let share = time.as_secs_f64() / (warm_up + time).as_secs_f64();
     Ok(Run {
         server: side.name,
         level: level.sql(),
-        tpmc: tally.new_orders() as f64 * 60.0 / time.as_secs_f64(),
-        refused_percent: tally.refused_percent(),
-        cpu_us: used.as_secs_f64() * share * 1e6 / tally.transactions().max(1) as f64,
-        latencies: tally.latencies(),
-        refused: tally.refused,
+        tpmc: stats.new_orders() as f64 * 60.0 / time.as_secs_f64(),
+        rejected_percent: stats.rejected_percent(),
+        cpu_us: used.as_secs_f64() * share * 1e6 / stats.transactions().max(1) as f64,
+        latencies: stats.latencies(),
+        rejected: stats.rejected,
     })
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn show(run: &Run) {
     println!(
-        "{:<14} {:<10} {:>8.0} tpmC, {:.2} % refused {:?}, {:.0} us CPU a transaction",
-        run.level, run.server, run.tpmc, run.refused_percent, run.refused, run.cpu_us
+        "{:<14} {:<10} {:>8.0} tpmC, {:.2} % rejected {:?}, {:.0} us CPU a transaction",
+        run.level, run.server, run.tpmc, run.rejected_percent, run.rejected, run.cpu_us
     );
     for Latency { kind, count, p50, p95, p99 } in &run.latencies {
         let kind = format!("{kind:?}");
@@ -206,11 +208,11 @@ fn compare(runs: &[Run], level: Level) {
         values.get(values.len() / 2).copied()
     };
     let both = |value: fn(&Run) -> f64| Some((median("phantomdb", value)?, median("postgres", value)?));
-    if let (Some((ours, theirs)), Some((refused, refused_there)), Some((cpu, cpu_there))) =
-        (both(|run| run.tpmc), both(|run| run.refused_percent), both(|run| run.cpu_us))
+    if let (Some((ours, theirs)), Some((rejected, rejected_there)), Some((cpu, cpu_there))) =
+        (both(|run| run.tpmc), both(|run| run.rejected_percent), both(|run| run.cpu_us))
     {
         println!(
-            "{}: tpmC {:.2} x PostgreSQL's, CPU {:.2} x, refused {refused:.2} % ({refused_there:.2} % there)",
+            "{}: tpmC {:.2} x PostgreSQL's, CPU {:.2} x, rejected {rejected:.2} % ({rejected_there:.2} % there)",
             level.sql(),
             ours / theirs,
             cpu / cpu_there

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use bench::analytics::contest::{Contest, choose};
+use bench::analytics::comparison::{Comparison, choose};
 use bench::analytics::disk;
 use bench::analytics::stage::{Stage, connect, rows, start_postgres, statement};
 use bench::report::say;
 use bench::tpch::compare::Exactness;
-use bench::tpch::data::{Keys, Loading, Tools, load, load_aside};
+use bench::tpch::data::{Keys, Loading, Tools, load, load_into_scratch};
 use bench::tpch::peer::{self, Library, Peer};
 use bench::tpch::{QUERIES, Query};
 use clap::{Args, ValueEnum};
@@ -16,7 +16,7 @@ use launcher::Server;
 use launcher::running::Running;
 use launcher::wire::Target;
 
-/// The 22 queries of TPC-H on several engines in turns: times, ratios, rows compared.
+/// The 22 queries of TPC-H on several engines alternately: times, ratios, rows compared.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]
@@ -33,13 +33,13 @@ pub(crate) struct Options {
     /// Queries to run, e.g. `q01,q18`.
     #[arg(long, value_delimiter = ',')]
     queries: Vec<String>,
-    /// The other engines that answer the queries; none if the option has no value.
+    /// The other engines that run the queries; none if the option has no value.
     #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "postgres,duckdb,datafusion")]
     peers: Vec<Engine>,
     /// What else is measured; nothing if the option has no value.
     #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "load,restart,index")]
     parts: Vec<Part>,
-    /// Load PhantomDB once more, with the foreign keys there before the rows, and tell how long that takes.
+    /// Load PhantomDB once more, with the foreign keys there before the rows, and report how long that takes.
     #[arg(long)]
     keys_first: bool,
     /// Leave out the foreign keys, which take a pass over the rows each.
@@ -82,38 +82,39 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let queries = choose(QUERIES, &options.queries)?;
     let tools = Tools::install(&stage.cache_dir.join("tools"))?;
     let csv = tools.generate("csv", options.scale, &stage.cache_dir)?;
-    let place = launcher::place("tpch", &stage.work_dir)?;
+    let dir = launcher::temp_dir("tpch", &stage.work_dir)?;
 
     // PhantomDB is loaded last, so that its first run comes right after its load.
-    let postgres = load_postgres(options, place.path(), &csv)?;
+    let postgres = load_postgres(options, dir.path(), &csv)?;
     let mut peers = peers(options, &tools, postgres.as_ref().map(|(server, _)| server))?;
-    let mut node = stage.phantomdb(place.path())?;
+    let mut node = stage.phantomdb(dir.path())?;
     let loading =
         load_phantomdb(options, &node, &csv).map_err(|error| format!("loading phantomdb: {error}"))?;
     peers.insert(0, Box::new(options.client(&node)));
-    let mut contest = Contest::hold(&queries, &mut peers, options.runs, Exactness::Text);
+    let mut comparison = Comparison::hold(&queries, &mut peers, options.runs, Exactness::Text);
     drop(peers);
 
-    contest.note(format!("scale factor {}, loaded: {loading}", options.scale));
+    comparison.note(format!("scale factor {}, loaded: {loading}", options.scale));
     if options.parts.contains(&Part::Load) {
         if let Some((_, theirs)) = &postgres {
             let (rate, ratio) = (theirs.rate(), loading.rate() / theirs.rate());
-            contest.note(format!("COPY of lineitem: {ratio:.2}x the speed of postgres ({rate:.0} rows/s)"));
+            comparison
+                .note(format!("COPY of lineitem: {ratio:.2}x the speed of postgres ({rate:.0} rows/s)"));
         }
-        contest.note(disk::compare(&node, postgres.as_ref().map(|(server, _)| &server.target))?);
+        comparison.note(disk::compare(&node, postgres.as_ref().map(|(server, _)| &server.target))?);
     }
     drop(postgres);
     if options.parts.contains(&Part::Restart) {
         node.stop()?;
-        node.revive()?;
-        contest.again("after a restart", &mut options.client(&node), 1);
+        node.restart()?;
+        comparison.rerun("after a restart", &mut options.client(&node), 1);
     }
     if options.parts.contains(&Part::Index) {
         statement(node.target(), "CREATE INDEX lineitem_shipdate ON lineitem (l_shipdate)")?;
-        contest.again("with the index", &mut options.client(&node), options.runs);
-        contest.note(users_of_index(node.target(), &queries)?);
+        comparison.rerun("with the index", &mut options.client(&node), options.runs);
+        comparison.note(users_of_index(node.target(), &queries)?);
     }
-    contest.end(Some(&options.json))
+    comparison.end(Some(&options.json))
 }
 
 /// The times of all other queries differ by chance alone.
@@ -130,7 +131,7 @@ fn users_of_index(target: &Target, queries: &[Query]) -> Result<String, String> 
 
 fn load_phantomdb(options: &Options, node: &Running, csv: &Path) -> Result<Loading, String> {
     if options.keys_first {
-        let loading = load_aside(node.target(), csv, Keys::First)?;
+        let loading = load_into_scratch(node.target(), csv, Keys::First)?;
         say(&format!("phantomdb: loaded with the foreign keys there: {loading}"));
     }
     let loading = load(node.target(), csv, options.keys())?;
@@ -139,12 +140,12 @@ fn load_phantomdb(options: &Options, node: &Running, csv: &Path) -> Result<Loadi
 }
 
 /// `None`: it is not wanted, or cannot be had.
-fn load_postgres(options: &Options, place: &Path, csv: &Path) -> Result<Option<(Server, Loading)>, String> {
+fn load_postgres(options: &Options, dir: &Path, csv: &Path) -> Result<Option<(Server, Loading)>, String> {
     let is_peer = options.peers.contains(&Engine::Postgres);
     if !is_peer && !options.parts.contains(&Part::Load) {
         return Ok(None);
     }
-    let Ok(server) = start_postgres(place).inspect_err(|why| say(&format!("SKIPPED postgres: {why}"))) else {
+    let Ok(server) = start_postgres(dir).inspect_err(|why| say(&format!("SKIPPED postgres: {why}"))) else {
         return Ok(None);
     };
     // Foreign keys add nothing to the size, nor to the time of COPY.

@@ -1,14 +1,14 @@
-//! Processors of their own for two groups of processes, by util-linux's `taskset`.
+//! CPUs of their own for two groups of processes, by util-linux's `taskset`.
 
 use std::process::Command;
 
-/// The processors that this process may use, in two halves; the first gets the odd one.
+/// The CPUs that this process may use, in two halves; the first gets the odd one.
 pub fn halves() -> Result<(Vec<u32>, Vec<u32>), String> {
     let status = std::fs::read_to_string("/proc/self/status").map_err(|error| format!("/proc: {error}"))?;
     let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
-    let mut first = list.and_then(parse).ok_or("/proc/self/status does not list the processors")?;
+    let mut first = list.and_then(parse).ok_or("/proc/self/status does not list the CPUs")?;
     if first.len() < 2 {
-        return Err("one processor cannot be divided".into());
+        return Err("one CPU cannot be divided".into());
     }
     let second = first.split_off(first.len().div_ceil(2));
     Ok((first, second))

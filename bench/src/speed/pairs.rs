@@ -1,4 +1,4 @@
-//! Comparisons of two addresses under the same script. Each answers its part of the report.
+//! Comparisons of two addresses under the same script. Each returns its part of the report.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,9 +8,9 @@ use launcher::phantomdb::Phantomdb;
 use launcher::{LaunchError, Server, postgres};
 
 use super::Sizes;
+use crate::paired::{Side, alternate, balance_check, statement};
 use crate::pgbench::Script;
 use crate::report::{self, Row};
-use crate::turns::{Side, alternate, balance_check, statement};
 
 /// One node against one of another build.
 pub fn alone(sizes: &Sizes, subject: &Phantomdb, baseline: &Phantomdb) -> Result<String, String> {
@@ -29,15 +29,15 @@ pub fn alone(sizes: &Sizes, subject: &Phantomdb, baseline: &Phantomdb) -> Result
     Ok(format!("{}balances: {balances}", report::table("binary", "baseline", &rows)))
 }
 
-/// TPC-B on a loaded cluster against PostgreSQL with two standbys, which are made in `place`.
+/// TPC-B on a loaded cluster against PostgreSQL with two standbys, which are made in `dir`.
 pub fn replicated(
     sizes: &Sizes,
     cluster: &mut Cluster,
-    place: &Path,
+    dir: &Path,
     shared_buffers: &str,
 ) -> Result<String, String> {
-    postgres::open_to_others(place)?;
-    let servers = postgres::start_replicated(&sizes.programs, place, shared_buffers)?;
+    postgres::open_to_others(dir)?;
+    let servers = postgres::start_replicated(&sizes.programs, dir, shared_buffers)?;
     let peer = Side { target: servers[0].target.clone(), pids: servers.iter().map(Server::pid).collect() };
     sizes.load(&peer.target)?;
     statement(&peer.target, "VACUUM ANALYZE")?;
@@ -46,7 +46,7 @@ pub fn replicated(
     if standbys != "2" {
         return Err(format!("PostgreSQL has {standbys} synchronous standbys, not 2"));
     }
-    let leader = cluster.wait_whole()?;
+    let leader = cluster.wait_healthy()?;
     let subject = side(cluster, leader)?;
     let rows = compare(sizes, Script::TpcbLike, &subject, &peer)?;
     still_leads(cluster, leader)?;
@@ -57,7 +57,7 @@ pub fn replicated(
 
 /// Point reads on a loaded cluster through a follower's address against the leader's.
 pub fn relayed(sizes: &Sizes, cluster: &mut Cluster) -> Result<String, String> {
-    let leader = cluster.wait_whole()?;
+    let leader = cluster.wait_healthy()?;
     let (relayed, direct) = (side(cluster, cluster.next(leader))?, side(cluster, leader)?);
     let rows = compare(sizes, Script::SelectOnly, &relayed, &direct)?;
     still_leads(cluster, leader)?;
@@ -72,15 +72,15 @@ fn compare(sizes: &Sizes, script: Script, subject: &Side, peer: &Side) -> Result
     sizes.cells(script).map(row).collect()
 }
 
-/// One node's address, with the processor time of all.
+/// One node's address, with the CPU time of all.
 fn side(cluster: &Cluster, at: usize) -> Result<Side, LaunchError> {
     let pids = cluster.nodes().map(|at| cluster.server(at).map(Server::pid)).collect::<Result<_, _>>()?;
     Ok(Side { target: cluster.target(at), pids })
 }
 
-/// Figures of "the leader" mean nothing if another node led meanwhile.
+/// Results of "the leader" mean nothing if another node led meanwhile.
 pub(super) fn still_leads(cluster: &mut Cluster, leader: usize) -> Result<(), String> {
-    match cluster.wait_whole()? {
+    match cluster.wait_healthy()? {
         now if now == leader => Ok(()),
         now => Err(format!("the lease went from node {} to node {} during the runs", leader + 1, now + 1)),
     }

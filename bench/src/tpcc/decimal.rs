@@ -1,4 +1,4 @@
-//! PostgreSQL's `numeric` in its binary form, for the small amounts of TPC-C.
+//! PostgreSQL's `numeric` in its binary format, for the small amounts of TPC-C.
 
 use std::error::Error;
 

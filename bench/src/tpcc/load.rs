@@ -22,7 +22,7 @@ const LOADERS: usize = 4;
 const CHUNK: usize = 256 * 1024;
 const NOW: &str = "2026-01-01 00:00:00+00";
 
-/// Fills a database that has none of the tables; answers how long it took.
+/// Fills a database that has none of the tables; returns how long it took.
 pub async fn load(target: &Target, scale: Scale) -> Result<Duration, Error> {
     let began = Instant::now();
     let client = connect(target).await?;
@@ -48,7 +48,7 @@ pub async fn load(target: &Target, scale: Scale) -> Result<Duration, Error> {
     Ok(began.elapsed())
 }
 
-/// Rows in COPY's text form, made by `row` from their numbers.
+/// Rows in COPY's text format, made by `row` from their numbers.
 async fn copy(
     client: &Client,
     table: &str,

@@ -110,7 +110,7 @@ impl NewOrder {
         })
     }
 
-    /// Whether the order stands; if not, it is to be rolled back.
+    /// Whether the order is valid; if not, it is to be rolled back.
     pub async fn run(&self, client: &Client, input: &Input) -> Result<bool, Error> {
         let Input { warehouse, district, customer, lines } = input;
         client.query_one(&self.customer, &[warehouse, district, customer]).await?;

@@ -7,7 +7,7 @@ use tokio_postgres::{Client, Error, Statement};
 use super::payment::{BY_NAME, Customer};
 use super::{DISTRICTS, Scale};
 
-/// Who asks.
+/// The customer.
 #[derive(Clone, Debug)]
 pub struct Input {
     warehouse: i32,

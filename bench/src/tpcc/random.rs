@@ -42,8 +42,8 @@ pub fn name(number: i32) -> String {
 }
 
 /// Letters and digits, of a length in the range.
-pub fn text(random: &mut StdRng, least: usize, most: usize) -> String {
-    let length = random.random_range(least..=most);
+pub fn text(random: &mut StdRng, min: usize, max: usize) -> String {
+    let length = random.random_range(min..=max);
     (0..length).map(|_| char::from(LETTERS[random.random_range(0..LETTERS.len())])).collect()
 }
 

@@ -12,13 +12,13 @@ use super::delivery::{self, Delivery};
 use super::new_order::{self, NewOrder};
 use super::order_status::{self, OrderStatus};
 use super::payment::{self, Payment};
+use super::stats::{Kind, Stats};
 use super::stock_level::{self, StockLevel};
-use super::tally::{Kind, Tally};
-use super::{Scale, connect, told};
+use super::{Scale, connect, describe};
 use crate::isolation::Level;
 
-/// Serialization failure and deadlock: the transaction is to be sent again.
-const TRY_AGAIN: [&str; 2] = ["40001", "40P01"];
+/// Serialization failure and deadlock: the transaction is to be retried.
+const RETRYABLE: [&str; 2] = ["40001", "40P01"];
 
 /// A transaction with its input, the same for every attempt.
 enum Work {
@@ -76,39 +76,39 @@ impl Terminal {
         })
     }
 
-    /// One attempt; answers whether it was committed.
+    /// One attempt; returns whether it was committed.
     async fn attempt(&self, work: &Work) -> Result<bool, Error> {
         let client = &self.client;
         client.batch_execute(&self.begin).await?;
-        let stands = match work {
+        let commits = match work {
             Work::NewOrder(input) => self.new_order.run(client, input).await?,
             Work::Payment(input) => self.payment.run(client, input).await.map(|()| true)?,
             Work::OrderStatus(input) => self.order_status.run(client, input).await.map(|()| true)?,
             Work::Delivery(input) => self.delivery.run(client, input).await.map(|()| true)?,
             Work::StockLevel(input) => self.stock_level.run(client, input).await.map(|()| true)?,
         };
-        client.batch_execute(if stands { "COMMIT" } else { "ROLLBACK" }).await?;
-        Ok(stands)
+        client.batch_execute(if commits { "COMMIT" } else { "ROLLBACK" }).await?;
+        Ok(commits)
     }
 
     /// Attempts until it is done.
-    async fn finish(&self, work: &Work, tally: &mut Tally) -> Result<(), String> {
+    async fn finish(&self, work: &Work, stats: &mut Stats) -> Result<(), String> {
         let began = Instant::now();
         loop {
             let error = match self.attempt(work).await {
-                Ok(stands) => {
-                    tally.done(work.kind(), began.elapsed());
-                    tally.orders += u64::from(stands && work.kind() == Kind::NewOrder);
+                Ok(commits) => {
+                    stats.done(work.kind(), began.elapsed());
+                    stats.orders += u64::from(commits && work.kind() == Kind::NewOrder);
                     return Ok(());
                 }
                 Err(error) => error,
             };
             let sqlstate = error.code().map_or("", |code| code.code());
-            if !TRY_AGAIN.contains(&sqlstate) {
-                return Err(format!("{:?}: {}", work.kind(), told(&error)));
+            if !RETRYABLE.contains(&sqlstate) {
+                return Err(format!("{:?}: {}", work.kind(), describe(&error)));
             }
-            tally.refused(sqlstate);
-            self.client.batch_execute("ROLLBACK").await.map_err(|error| told(&error))?;
+            stats.rejected(sqlstate);
+            self.client.batch_execute("ROLLBACK").await.map_err(|error| describe(&error))?;
         }
     }
 }
@@ -122,9 +122,9 @@ pub async fn run(
     terminals: usize,
     warm_up: Duration,
     time: Duration,
-) -> Result<Tally, String> {
+) -> Result<Stats, String> {
     let opened = try_join_all((0..terminals).map(|_| Terminal::new(target, level))).await;
-    let opened = opened.map_err(|error| format!("opening the terminals: {}", told(&error)))?;
+    let opened = opened.map_err(|error| format!("opening the terminals: {}", describe(&error)))?;
     let began = Instant::now();
     let running: Vec<_> = opened
         .into_iter()
@@ -132,18 +132,18 @@ pub async fn run(
         .map(|(terminal, warehouse)| {
             tokio::spawn(async move {
                 let mut random = StdRng::from_os_rng();
-                let (mut warming, mut tally) = (Tally::default(), Tally::default());
+                let (mut warming, mut stats) = (Stats::default(), Stats::default());
                 while began.elapsed() < warm_up + time {
                     let work = Work::draw(&mut random, scale, warehouse);
-                    let current = if began.elapsed() < warm_up { &mut warming } else { &mut tally };
+                    let current = if began.elapsed() < warm_up { &mut warming } else { &mut stats };
                     terminal.finish(&work, current).await?;
                 }
-                tally.orders += warming.orders;
-                Ok::<_, String>(tally)
+                stats.orders += warming.orders;
+                Ok::<_, String>(stats)
             })
         })
         .collect();
-    let mut sum = Tally::default();
+    let mut sum = Stats::default();
     for terminal in running {
         sum.add(terminal.await.map_err(|error| error.to_string())??);
     }

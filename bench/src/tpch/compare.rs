@@ -1,14 +1,14 @@
-//! Whether two engines gave the same answer.
+//! Whether two engines gave the same result.
 
 use super::peer::Rows;
 
 /// How far apart numbers of libraries that compute averages in floating point may lie.
 const TOLERANCE: f64 = 1e-6;
 
-/// How exactly answers have to agree.
+/// How exactly results have to agree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exactness {
-    /// The same text: between servers that both promise PostgreSQL's answers.
+    /// The same text: between servers that both guarantee PostgreSQL's results.
     Text,
     /// The same values: libraries print and round numbers and pad texts in their own ways.
     Value,

@@ -26,12 +26,12 @@ impl Tools {
         Tools::with(directory, &PACKAGES)
     }
 
-    /// The same for a rig that compares with no library.
+    /// The same for a harness that compares with no library.
     pub fn install_generator(directory: &Path) -> Result<Tools, String> {
         Tools::with(directory, &[GENERATOR])
     }
 
-    /// The same for a rig that makes its own data.
+    /// The same for a harness that makes its own data.
     pub fn install_duckdb(directory: &Path) -> Result<Tools, String> {
         Tools::with(directory, &["duckdb"])
     }
@@ -61,8 +61,8 @@ impl Tools {
     }
 
     /// The tables in one format (`csv`, `parquet`), made unless they are there.
-    pub fn generate(&self, format: &str, scale: f64, place: &Path) -> Result<PathBuf, String> {
-        let directory = place.join(format!("tpch-{scale}-{format}"));
+    pub fn generate(&self, format: &str, scale: f64, dir: &Path) -> Result<PathBuf, String> {
+        let directory = dir.join(format!("tpch-{scale}-{format}"));
         if !directory.join(format!("lineitem.{format}")).exists() {
             let mut command = Command::new(self.program("tpchgen-cli"));
             run(command.arg(format).args(["-s", &scale.to_string()]).arg("--output-dir").arg(&directory))?;
@@ -71,7 +71,7 @@ impl Tools {
     }
 }
 
-/// Runs a command to its end and answers what it printed.
+/// Runs a command to its end and returns what it printed.
 fn run(command: &mut Command) -> Result<String, String> {
     let program = command.get_program().to_string_lossy().into_owned();
     match command.output() {
@@ -137,7 +137,7 @@ pub fn load(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, String> 
     Ok(loading)
 }
 
-/// Loads a file with psql's `\copy` and its options; answers the number of rows.
+/// Loads a file with psql's `\copy` and its options; returns the number of rows.
 pub fn copy(target: &Target, table: &str, file: &Path, options: &str) -> Result<u64, String> {
     let copy = format!("\\copy {table} from '{}' {options}", file.display());
     let mut psql = Command::new("psql");
@@ -147,7 +147,7 @@ pub fn copy(target: &Target, table: &str, file: &Path, options: &str) -> Result<
     rows.ok_or_else(|| format!("{table}: {tag}"))
 }
 
-/// What a step answers, and how long it took.
+/// What a step returns, and how long it took.
 pub fn timed<T>(step: impl FnOnce() -> Result<T, String>) -> Result<(T, Duration), String> {
     let began = Instant::now();
     let done = step()?;
@@ -155,11 +155,11 @@ pub fn timed<T>(step: impl FnOnce() -> Result<T, String>) -> Result<(T, Duration
 }
 
 /// Loads into a database of its own, which is dropped again.
-pub fn load_aside(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, String> {
+pub fn load_into_scratch(target: &Target, csv: &Path, keys: Keys) -> Result<Loading, String> {
     const DATABASE: &str = "tpch_aside";
     statement(target, &format!("CREATE DATABASE {DATABASE}"))?;
-    let aside = Target { database: DATABASE.into(), ..target.clone() };
-    let loading = load(&aside, csv, keys)?;
+    let scratch = Target { database: DATABASE.into(), ..target.clone() };
+    let loading = load(&scratch, csv, keys)?;
     statement(target, &format!("DROP DATABASE {DATABASE}"))?;
     Ok(loading)
 }

@@ -1,4 +1,4 @@
-//! Engines that answer queries: servers on the wire, and libraries behind `bench/tpch/peer.py`.
+//! Engines that run queries: servers on the wire, and libraries behind `bench/tpch/peer.py`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use launcher::wire::{Target, Wire, WireError};
 use serde::Deserialize;
 
-/// Rows in text form.
+/// Rows in text format.
 pub type Rows = Vec<Vec<Option<String>>>;
 
 /// How a query ended.
 pub enum Outcome {
     /// Milliseconds and rows.
-    Answer(f64, Rows),
+    Response(f64, Rows),
     /// It took longer than allowed.
     TimedOut,
     /// It failed.
@@ -43,7 +43,7 @@ impl Server {
         Server { name, target: target.clone(), wire: None, limit }
     }
 
-    fn answer(&mut self, sql: &str) -> Result<(f64, Rows), WireError> {
+    fn result(&mut self, sql: &str) -> Result<(f64, Rows), WireError> {
         if self.wire.is_none() {
             let mut wire = Wire::connect(&self.target, self.limit + Duration::from_secs(10))?;
             wire.simple(&format!("SET statement_timeout = {}", self.limit.as_millis()))?;
@@ -51,9 +51,9 @@ impl Server {
         }
         let wire = self.wire.as_mut().expect("connected above");
         let began = Instant::now();
-        let mut answers = wire.simple(sql)?;
+        let mut results = wire.simple(sql)?;
         let taken = began.elapsed().as_secs_f64() * 1e3;
-        Ok((taken, answers.pop().unwrap_or_default().rows))
+        Ok((taken, results.pop().unwrap_or_default().rows))
     }
 }
 
@@ -63,8 +63,8 @@ impl Peer for Server {
     }
 
     fn run(&mut self, sql: &str) -> Outcome {
-        match self.answer(sql) {
-            Ok((taken, rows)) => Outcome::Answer(taken, rows),
+        match self.result(sql) {
+            Ok((taken, rows)) => Outcome::Response(taken, rows),
             Err(error) if error.sqlstate() == Some("57014") => Outcome::TimedOut,
             Err(error) => {
                 if error.sqlstate().is_none() {
@@ -81,11 +81,11 @@ pub struct Library {
     name: &'static str,
     child: Child,
     requests: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    results: BufReader<ChildStdout>,
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     #[serde(default)]
     ms: f64,
     #[serde(default)]
@@ -94,23 +94,23 @@ struct Answer {
 }
 
 impl Library {
-    /// Starts the process and waits until it has the data, which is named as `peer.py` tells.
+    /// Starts the process and waits until it has the data, which is named as `peer.py` describes.
     pub fn start(name: &'static str, python: &Path, data: &[&Path]) -> Result<Library, String> {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tpch/peer.py");
         let mut command = Command::new(python);
         command.arg(script).arg(name).args(data).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().map_err(|error| format!("{}: {error}", python.display()))?;
-        let (Some(requests), Some(answers)) = (child.stdin.take(), child.stdout.take()) else {
+        let (Some(requests), Some(results)) = (child.stdin.take(), child.stdout.take()) else {
             return Err("no pipes".into());
         };
-        let mut library = Library { name, child, requests, answers: BufReader::new(answers) };
+        let mut library = Library { name, child, requests, results: BufReader::new(results) };
         library.receive()?;
         Ok(library)
     }
 
-    fn receive(&mut self) -> Result<Answer, String> {
+    fn receive(&mut self) -> Result<Response, String> {
         let mut line = String::new();
-        match self.answers.read_line(&mut line) {
+        match self.results.read_line(&mut line) {
             Ok(0) => Err(format!("{} ended", self.name)),
             Ok(_) => serde_json::from_str(&line).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
@@ -129,8 +129,8 @@ impl Peer for Library {
             return Outcome::Error(error.to_string());
         }
         match self.receive() {
-            Ok(Answer { error: Some(error), .. }) => Outcome::Error(error),
-            Ok(Answer { ms, rows, .. }) => Outcome::Answer(ms, rows),
+            Ok(Response { error: Some(error), .. }) => Outcome::Error(error),
+            Ok(Response { ms, rows, .. }) => Outcome::Response(ms, rows),
             Err(error) => Outcome::Error(error),
         }
     }

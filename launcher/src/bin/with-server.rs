@@ -29,7 +29,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Answers its exit code.
+/// Returns its exit code.
 fn run_client(options: &Options, ready: &Ready) -> Result<u8, String> {
     let target = &ready.target;
     let mut command = Command::new(&options.command[0]);

@@ -35,7 +35,7 @@ pub fn run(
     out.extend(frontend::parse("k", &callable.sql, &callable.types));
     out.extend(frontend::sync());
     wire.send(&out)?;
-    if let Err(refused) = wire.answers() {
+    if let Err(refused) = wire.results() {
         return match refused {
             WireError::Db(error) => Ok(Err(*error)),
             other => Err(other),

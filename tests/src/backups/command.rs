@@ -3,21 +3,21 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::Rig;
-use super::schedule::Moment;
+use super::Harness;
+use super::schedule::Timestamp;
 
-/// The command that restores a moment, or else the newest state.
-pub(super) fn restore(rig: &Rig, location: &str, to: Option<&Moment>, data_dir: &Path) -> Command {
-    let mut command = phantomdb(rig);
+/// The command that restores a timestamp, or else the newest state.
+pub(super) fn restore(harness: &Harness, location: &str, to: Option<&Timestamp>, data_dir: &Path) -> Command {
+    let mut command = phantomdb(harness);
     command.args(["restore", "--from", location, "--data-dir"]).arg(data_dir);
-    if let Some(moment) = to {
-        command.args(["--to", &moment.to_string()]);
+    if let Some(instant) = to {
+        command.args(["--to", &instant.to_string()]);
     }
     command
 }
 
-pub(super) fn verify(rig: &Rig, location: &str) -> Result<(), String> {
-    succeed(phantomdb(rig).args(["backup", "verify", location]))
+pub(super) fn verify(harness: &Harness, location: &str) -> Result<(), String> {
+    succeed(phantomdb(harness).args(["backup", "verify", location]))
 }
 
 /// Runs a command to its end. The error has its arguments and what it printed, but not its environment with the keys.
@@ -32,8 +32,8 @@ pub(super) fn succeed(command: &mut Command) -> Result<(), String> {
     Err(format!("{line}: {}: {}", output.status, String::from_utf8_lossy(&printed).trim()))
 }
 
-fn phantomdb(rig: &Rig) -> Command {
-    let mut command = Command::new(&rig.model.binary);
-    command.envs(rig.model.environment.iter().map(|(name, value)| (name, value))).stdin(Stdio::null());
+fn phantomdb(harness: &Harness) -> Command {
+    let mut command = Command::new(&harness.model.binary);
+    command.envs(harness.model.environment.iter().map(|(name, value)| (name, value))).stdin(Stdio::null());
     command
 }

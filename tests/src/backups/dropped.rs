@@ -1,17 +1,17 @@
 //! A table is dropped by mistake and comes back beside the others, with changes that only the archive has.
 
-use bench::turns::statement;
+use bench::paired::statement;
 
 use super::hashes::Hashes;
-use super::schedule::{self, Moment, quoted};
+use super::schedule::{self, Timestamp, quoted};
 use super::store::Store;
-use super::{Rig, say, timed};
+use super::{Harness, say, timed};
 
 const INDEXES: &str =
     "SELECT string_agg(indexdef, '; ' ORDER BY indexname) FROM pg_indexes WHERE tablename = 'invoice'";
 
-pub fn run(rig: &Rig, store: &Store, rows: u64) -> Result<(), String> {
-    let (server, _) = rig.start(&rig.path(&format!("living-{store}")))?;
+pub fn run(harness: &Harness, store: &Store, rows: u64) -> Result<(), String> {
+    let (server, _) = harness.start(&harness.path(&format!("living-{store}")))?;
     let (target, location) = (&server.target, store.location("dropped"));
     let sql = |text: &str| statement(target, text);
     sql("CREATE TABLE note (id int PRIMARY KEY)")?;
@@ -25,7 +25,7 @@ pub fn run(rig: &Rig, store: &Store, rows: u64) -> Result<(), String> {
     sql("UPDATE invoice SET amount = -amount WHERE id <= 500; DELETE FROM invoice WHERE id <= 100")?;
     let (expected, indexes) = (Hashes::now(target)?.only("invoice"), sql(INDEXES)?);
 
-    let before = Moment::now(target)?;
+    let before = Timestamp::now(target)?;
     sql("DROP TABLE invoice")?;
     sql("INSERT INTO note VALUES (1)")?;
     let restore =

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use launcher::wire::{Target, Wire, WireError, frontend};
 
-use super::schedule::{Moment, connect, rows};
+use super::schedule::{Timestamp, connect, rows};
 
 /// Signature, flags and length of the extension: they come in one message with the first row of a binary COPY.
 const COPY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
@@ -45,8 +45,8 @@ impl Hashes {
         Hashes::read(target, "BEGIN READ ONLY")
     }
 
-    pub(super) fn at(target: &Target, moment: &Moment) -> Result<Hashes, String> {
-        Hashes::read(target, &format!("BEGIN READ ONLY AS OF SYSTEM TIME {}", moment.literal()))
+    pub(super) fn at(target: &Target, instant: &Timestamp) -> Result<Hashes, String> {
+        Hashes::read(target, &format!("BEGIN READ ONLY AS OF SYSTEM TIME {}", instant.literal()))
     }
 
     fn read(target: &Target, begin: &str) -> Result<Hashes, String> {

@@ -1,4 +1,4 @@
-//! kill -9 at random moments of backups, of the archive and of restores, under a bank's transfers.
+//! kill -9 at random times of backups, of the archive and of restores, under a bank's transfers.
 //!
 //! A cluster lives for five rounds, with one schedule:
 //!
@@ -10,29 +10,29 @@
 //! | 4 | the leader | BACKUP, full or incremental |
 //! | 5 | all nodes, and their directories are removed | the archive alone, or BACKUP |
 //!
-//! An S3 server is killed instead in every other of the first four. What was cut short is begun again. Then `backup
-//! verify` must pass, and a restore to the present must have every acknowledged transfer and the hashes of the living
-//! tables. After the fifth round the newest state in the store is restored, and is the next life's cluster.
+//! An S3 server is killed instead in every other of the first four. What was cut short is retried. Then `backup verify` must
+//! pass, and a restore to the present must have every acknowledged transfer and the hashes of the living tables. After the
+//! fifth round the newest state in the store is restored, and is the next incarnation's cluster.
 //!
-//! [`life`] plays the rounds, [`tally`] counts them.
+//! [`incarnation`] plays the rounds, [`stats`] counts them.
 
-mod life;
-mod tally;
+mod incarnation;
+mod stats;
 
 use std::time::{Duration, Instant};
 
-use bench::turns::statement;
+use bench::paired::statement;
 use launcher::cluster::{self, Cluster};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use super::hashes::Hashes;
 use super::store::Store;
-use super::{Rig, command, ledger, remove, say};
+use super::{Harness, command, ledger, remove, say};
 use crate::load::paced::{Paced, Reconnect};
 use crate::load::{self, Memory};
-use life::{Life, ROUNDS_OF_A_LIFE, Times};
-use tally::Tally;
+use incarnation::{Incarnation, ROUNDS_OF_A_LIFE, Times};
+use stats::Stats;
 
 const CLIENTS: usize = 4;
 /// Between two transfers of a client.
@@ -50,21 +50,21 @@ pub struct Plan {
     pub missing_limit: Option<Duration>,
 }
 
-pub fn run(rig: &Rig, store: &mut Store, plan: &Plan) -> Result<(), String> {
-    let place = rig.path(&format!("living-{store}"));
-    let mut model = cluster::model(&rig.model.binary, &place, &rig.model.arguments)?;
-    model.environment.clone_from(&rig.model.environment);
+pub fn run(harness: &Harness, store: &mut Store, plan: &Plan) -> Result<(), String> {
+    let dir = harness.path(&format!("living-{store}"));
+    let mut model = cluster::model(&harness.model.binary, &dir, &harness.model.arguments)?;
+    model.environment.clone_from(&harness.model.environment);
     let mut cluster = Cluster::on_loopback(&model, plan.nodes)?;
     let ballast = fill(&cluster, plan.rows)?;
-    let mut times = Times::measure(rig, &cluster.target(0), &store.location("trial"))?;
-    let (mut rng, mut tally) = (StdRng::seed_from_u64(rig.seed), Tally::default());
+    let mut times = Times::measure(harness, &cluster.target(0), &store.location("trial"))?;
+    let (mut rng, mut stats) = (StdRng::seed_from_u64(harness.seed), Stats::default());
     let mut memory = Memory::new(CLIENTS);
     for number in 0..plan.rounds.div_ceil(ROUNDS_OF_A_LIFE) {
         let rounds = (plan.rounds - number * ROUNDS_OF_A_LIFE).min(ROUNDS_OF_A_LIFE);
         let location = store.location(&format!("life{number}"));
         let load = Paced::new(cluster.targets(), Reconnect::Next, INTERVAL);
-        let life = Life {
-            rig,
+        let incarnation = Incarnation {
+            harness,
             number,
             location: &location,
             leader_changed: Instant::now(),
@@ -73,23 +73,23 @@ pub fn run(rig: &Rig, store: &mut Store, plan: &Plan) -> Result<(), String> {
             cluster: &mut cluster,
             times: &mut times,
             rng: &mut rng,
-            tally: &mut tally,
+            stats: &mut stats,
         };
-        let lost_at = under_load(&load, &mut memory, || life.play(rounds))?;
+        let lost_at = under_load(&load, &mut memory, || incarnation.play(rounds))?;
         let Some(lost_at) = lost_at else { break };
         let context = |error| format!("after the loss of all nodes in life {number}: {error}");
-        revive(rig, &mut cluster, &location).map_err(context)?;
+        restart(harness, &mut cluster, &location).map_err(context)?;
         let target = cluster.target(0);
         Hashes::now(&target)?.only(BALLAST).must_equal(&ballast).map_err(context)?;
         let restored = ledger::check(&target, CLIENTS, &load.seen().commits).map_err(context)?;
-        tally.missing.push(restored.first_missing.map_or(Duration::ZERO, |first| lost_at - first));
+        stats.missing.push(restored.first_missing.map_or(Duration::ZERO, |first| lost_at - first));
         memory = restored.memory;
     }
     say(&format!("{store}, --nodes {}: {} rounds ended right", plan.nodes, plan.rounds));
-    tally.report(plan.missing_limit)
+    stats.report(plan.missing_limit)
 }
 
-/// Makes the tables; answers the ballast's hash.
+/// Makes the tables; returns the ballast's hash.
 fn fill(cluster: &Cluster, rows: u64) -> Result<Hashes, String> {
     let target = cluster.target(0);
     load::setup(&target, CLIENTS).map_err(|error| format!("making the bank: {error}"))?;
@@ -120,11 +120,11 @@ fn under_load<T>(
 }
 
 /// Nothing is left but the store: the first node is restored from it, and the others join.
-fn revive(rig: &Rig, cluster: &mut Cluster, location: &str) -> Result<(), String> {
+fn restart(harness: &Harness, cluster: &mut Cluster, location: &str) -> Result<(), String> {
     for at in cluster.nodes() {
         remove(&cluster.node(at).data_dir)?;
     }
-    command::verify(rig, location)?;
-    command::succeed(&mut command::restore(rig, location, None, &cluster.node(0).data_dir))?;
-    Ok(cluster.found()?)
+    command::verify(harness, location)?;
+    command::succeed(&mut command::restore(harness, location, None, &cluster.node(0).data_dir))?;
+    Ok(cluster.bootstrap()?)
 }

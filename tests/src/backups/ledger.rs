@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use bench::turns::statement;
+use bench::paired::statement;
 use launcher::wire::Target;
 
 use crate::load::paced::Commit;
@@ -57,14 +57,14 @@ mod tests {
         let at = |second| zero + Duration::from_secs(second);
         let commit = |client, seq, began, ended| Commit { client, seq, began: at(began), ended: at(ended) };
         let commits = [commit(0, 1, 0, 2), commit(1, 1, 1, 3), commit(1, 2, 4, 5)];
-        let judge = |first, second| {
+        let check = |first, second| {
             let mut found = Memory::new(2);
             (found.workers[0].seq, found.workers[1].seq) = (first, second);
             first_missing(&found, &commits)
         };
-        assert_eq!(judge(1, 2), Ok(None));
-        assert_eq!(judge(1, 1), Ok(Some(at(5))));
-        assert_eq!(judge(0, 1), Ok(Some(at(2))), "these two overlapped");
-        assert!(judge(0, 2).is_err());
+        assert_eq!(check(1, 2), Ok(None));
+        assert_eq!(check(1, 1), Ok(Some(at(5))));
+        assert_eq!(check(0, 1), Ok(Some(at(2))), "these two overlapped");
+        assert!(check(0, 2).is_err());
     }
 }

@@ -12,7 +12,7 @@ use launcher::Server;
 use launcher::http::Metrics;
 use launcher::wire::Target;
 
-use super::{Data, Rig, say, timed};
+use super::{Data, Harness, say, timed};
 
 /// pgbench wants an end; it is killed long before.
 const DAY_SECONDS: u32 = 86_400;
@@ -24,7 +24,7 @@ pub(super) struct Load {
     http: SocketAddr,
 }
 
-/// A stretch of the load.
+/// A time window of the load.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Window {
     pub seconds: f64,
@@ -33,9 +33,9 @@ pub(super) struct Window {
 }
 
 impl Load {
-    pub(super) fn start(rig: &Rig, target: &Target, http: u16, clients: u32) -> Result<Load, String> {
+    pub(super) fn start(harness: &Harness, target: &Target, http: u16, clients: u32) -> Result<Load, String> {
         let cell = Cell { script: Script::TpcbLike, protocol: Protocol::Prepared, clients };
-        let complaints = rig.path("pgbench.out");
+        let complaints = harness.path("pgbench.out");
         let file = File::create(&complaints).map_err(|error| format!("{}: {error}", complaints.display()))?;
         let mut command = pgbench::command(&Data::pgbench()?, target, cell, DAY_SECONDS);
         command.stdout(Stdio::null()).stderr(file);
@@ -71,7 +71,7 @@ impl Load {
 
 /// The life of one schedule, between two windows without any.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Turn {
+pub(super) struct Iteration {
     pub before: Window,
     /// With the archive and a full backup.
     pub backup: Window,
@@ -79,23 +79,23 @@ pub(super) struct Turn {
     pub after: Window,
 }
 
-impl Turn {
+impl Iteration {
     fn percent_lost(&self, window: Window) -> f64 {
         100.0 * (1.0 - window.rate / f64::midpoint(self.before.rate, self.after.rate))
     }
 }
 
-pub(super) fn report(turns: &[Turn]) {
-    for Turn { before, backup, archive, after } in turns {
+pub(super) fn report(iterations: &[Iteration]) {
+    for Iteration { before, backup, archive, after } in iterations {
         say(&format!(
             "commits/s: without {:.0}, full backup and archive {:.0} ({:.1} s), archive {:.0}, without {:.0}",
             before.rate, backup.rate, backup.seconds, archive.rate, after.rate
         ));
     }
     say(&format!(
-        "TPC-B loses {:.1} % to the archive, {:.1} % to archive and full backup (medians of {} turns)",
-        median(turns, |turn| turn.percent_lost(turn.archive)),
-        median(turns, |turn| turn.percent_lost(turn.backup)),
-        turns.len()
+        "TPC-B loses {:.1} % to the archive, {:.1} % to archive and full backup (medians of {} iterations)",
+        median(iterations, |iteration| iteration.percent_lost(iteration.archive)),
+        median(iterations, |iteration| iteration.percent_lost(iteration.backup)),
+        iterations.len()
     ));
 }

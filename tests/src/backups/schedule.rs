@@ -3,28 +3,28 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use bench::turns::statement;
+use bench::paired::statement;
 use launcher::wire::{Target, Wire};
 
-/// How long a backup may take, and the archive to reach a moment.
+/// How long a backup may take, and the archive to reach a timestamp.
 const LIMIT: Duration = Duration::from_secs(600);
 /// How long a schedule may show an error: its store is back before anybody waits for it.
-const ERROR_LIMIT: Duration = Duration::from_secs(90);
-/// How often a schedule is asked; each question costs the load a little.
+const ERROR_TIMEOUT: Duration = Duration::from_secs(90);
+/// How often a schedule is polled; each request costs the load a little.
 const POLL: Duration = Duration::from_millis(50);
 
 /// A time of the server's clock, in UTC and without an offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Moment(String);
+pub(super) struct Timestamp(String);
 
-impl Moment {
-    pub(super) fn now(target: &Target) -> Result<Moment, String> {
-        statement(target, "SELECT clock_timestamp() AT TIME ZONE 'UTC'").map(Moment)
+impl Timestamp {
+    pub(super) fn now(target: &Target) -> Result<Timestamp, String> {
+        statement(target, "SELECT clock_timestamp() AT TIME ZONE 'UTC'").map(Timestamp)
     }
 
     /// A whole second since 1970.
-    pub(super) fn of_second(target: &Target, second: u64) -> Result<Moment, String> {
-        statement(target, &format!("SELECT to_timestamp({second}) AT TIME ZONE 'UTC'")).map(Moment)
+    pub(super) fn of_second(target: &Target, second: u64) -> Result<Timestamp, String> {
+        statement(target, &format!("SELECT to_timestamp({second}) AT TIME ZONE 'UTC'")).map(Timestamp)
     }
 
     /// As a constant of SQL.
@@ -33,7 +33,7 @@ impl Moment {
     }
 }
 
-impl fmt::Display for Moment {
+impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -51,7 +51,7 @@ pub(super) enum Kind {
     Incremental,
 }
 
-/// What BACKUP answers.
+/// What BACKUP returns.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Taken {
     pub entries: u64,
@@ -72,17 +72,17 @@ pub(super) fn backup(target: &Target, location: &str, kind: Kind) -> Result<Take
     {
         return Ok(Taken { entries, bytes });
     }
-    Err(format!("{sql}: answered {row:?}"))
+    Err(format!("{sql}: returned {row:?}"))
 }
 
 /// Makes the schedule, with an archive; its first backup begins.
 pub(super) fn create(target: &Target, location: &str) -> Result<(), String> {
-    let sql = format!("CREATE BACKUP SCHEDULE rig TO {} WITH (archive = on)", quoted(location));
+    let sql = format!("CREATE BACKUP SCHEDULE harness TO {} WITH (archive = on)", quoted(location));
     statement(target, &sql).map(drop)
 }
 
 pub(super) fn remove(target: &Target) -> Result<(), String> {
-    statement(target, "DROP BACKUP SCHEDULE rig").map(drop)
+    statement(target, "DROP BACKUP SCHEDULE harness").map(drop)
 }
 
 /// Waits until the schedule's first backup is complete.
@@ -90,9 +90,9 @@ pub(super) fn wait_backup(target: &Target) -> Result<(), String> {
     wait(target, "last_full_backup IS NOT NULL")
 }
 
-/// Waits until all commits up to a moment are in the store.
-pub(super) fn wait_archive(target: &Target, moment: &Moment) -> Result<(), String> {
-    wait(target, &format!("archived_until >= {}", moment.literal()))
+/// Waits until all commits up to a timestamp are in the store.
+pub(super) fn wait_archive(target: &Target, instant: &Timestamp) -> Result<(), String> {
+    wait(target, &format!("archived_until >= {}", instant.literal()))
 }
 
 fn wait(target: &Target, condition: &str) -> Result<(), String> {
@@ -104,10 +104,10 @@ fn wait(target: &Target, condition: &str) -> Result<(), String> {
         let (waited, error) = match &row[..] {
             [Some(holds), _] if holds == "t" => return Ok(()),
             [_, error] => (began.elapsed(), error),
-            // A node that has just begun to lead may not have read its schedules yet.
+            // A node that has just become the leader may not have read its schedules yet.
             _ => (began.elapsed(), &Some("there is no schedule".to_owned())),
         };
-        if waited > if error.is_some() { ERROR_LIMIT } else { LIMIT } {
+        if waited > if error.is_some() { ERROR_TIMEOUT } else { LIMIT } {
             return Err(format!("not {condition} after {waited:.0?}; the schedule's error: {error:?}"));
         }
         std::thread::sleep(POLL);
@@ -120,8 +120,8 @@ pub(super) fn connect(target: &Target) -> Result<Wire, String> {
 
 /// The rows of the last statement.
 pub(super) fn rows(wire: &mut Wire, sql: &str) -> Result<Vec<Vec<Option<String>>>, String> {
-    let mut answers = wire.simple(sql).map_err(|error| format!("{sql}: {error}"))?;
-    Ok(answers.pop().unwrap_or_default().rows)
+    let mut results = wire.simple(sql).map_err(|error| format!("{sql}: {error}"))?;
+    Ok(results.pop().unwrap_or_default().rows)
 }
 
 fn first_row(wire: &mut Wire, sql: &str) -> Result<Vec<Option<String>>, String> {

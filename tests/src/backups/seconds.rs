@@ -7,18 +7,18 @@
 
 use std::time::Duration;
 
-use bench::turns::{balance_check, statement};
-use launcher::running::size_of_folder;
+use bench::paired::{balance_check, statement};
+use launcher::running::size_of_directory;
 use launcher::wire::Target;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 
 use super::hashes::Hashes;
-use super::loss::{self, Load, Turn};
-use super::schedule::{self, Kind, Moment};
+use super::loss::{self, Iteration, Load};
+use super::schedule::{self, Kind, Timestamp};
 use super::store::Store;
-use super::{Data, Rig, command, megabytes, remove, say, timed};
+use super::{Data, Harness, command, megabytes, remove, say, timed};
 
 const INCREMENTALS: u32 = 3;
 /// Orders that are changed before an incremental backup.
@@ -30,43 +30,43 @@ const OUTAGE_AFTER: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Seconds to restore, at least two.
-    pub moments: usize,
+    pub instants: usize,
     /// Schedules whose cost is measured, at least one.
-    pub turns: u32,
+    pub iterations: u32,
     /// Of each window of the load, and between two backups.
     pub window: Duration,
     pub clients: u32,
 }
 
 struct Living<'a> {
-    rig: &'a Rig,
+    harness: &'a Harness,
     plan: &'a Plan,
     target: Target,
     http: u16,
 }
 
 /// Loads once, and goes through the stores.
-pub fn run(rig: &Rig, data: &Data, plan: &Plan, stores: &mut [Store]) -> Result<(), String> {
-    let data_dir = rig.path("living");
-    let (server, http) = rig.start(&data_dir)?;
+pub fn run(harness: &Harness, data: &Data, plan: &Plan, stores: &mut [Store]) -> Result<(), String> {
+    let data_dir = harness.path("living");
+    let (server, http) = harness.start(&data_dir)?;
     let ((), seconds) = timed(|| data.load_all(&server.target))?;
     say(&format!(
         "loaded in {seconds:.0} s; the data directory has {}",
-        megabytes(size_of_folder(&data_dir))
+        megabytes(size_of_directory(&data_dir))
     ));
-    let living = Living { rig, plan, target: server.target.clone(), http };
+    let living = Living { harness, plan, target: server.target.clone(), http };
     for store in stores {
         living.back_up_idle(store)?;
-        let (location, moments) = living.back_up_under_load(store)?;
-        let hash = |moment| Hashes::at(&living.target, moment);
-        let (expected, seconds) = timed(|| moments.iter().map(hash).collect::<Result<Vec<_>, _>>())?;
-        say(&format!("hashes of {} seconds taken in {seconds:.0} s", moments.len()));
-        let ((), seconds) = timed(|| command::verify(rig, &location))?;
+        let (location, instants) = living.back_up_under_load(store)?;
+        let hash = |instant| Hashes::at(&living.target, instant);
+        let (expected, seconds) = timed(|| instants.iter().map(hash).collect::<Result<Vec<_>, _>>())?;
+        say(&format!("hashes of {} seconds taken in {seconds:.0} s", instants.len()));
+        let ((), seconds) = timed(|| command::verify(harness, &location))?;
         say(&format!("backup verify passed in {seconds:.1} s"));
-        for (at, moment) in moments.iter().enumerate() {
-            let struck = (at + 1 == moments.len()).then_some(&mut *store);
-            let found = restore(rig, &location, moment, struck)?;
-            judge(&found, &expected, at).map_err(|error| format!("restored to {moment}: {error}"))?;
+        for (at, instant) in instants.iter().enumerate() {
+            let struck = (at + 1 == instants.len()).then_some(&mut *store);
+            let found = restore(harness, &location, instant, struck)?;
+            check(&found, &expected, at).map_err(|error| format!("restored to {instant}: {error}"))?;
             say(&format!(
                 "  {} tables, {} rows: equal, and unlike the other seconds",
                 found.tables(),
@@ -78,7 +78,7 @@ pub fn run(rig: &Rig, data: &Data, plan: &Plan, stores: &mut [Store]) -> Result<
 }
 
 impl Living<'_> {
-    /// The figure that stands beside pg_basebackup's.
+    /// The result to compare with pg_basebackup's.
     fn back_up_idle(&self, store: &Store) -> Result<(), String> {
         let (taken, seconds) = timed(|| schedule::backup(&self.target, &store.location("idle"), Kind::Full))?;
         let (size, entries) = (megabytes(taken.bytes), taken.entries);
@@ -86,36 +86,36 @@ impl Living<'_> {
         Ok(())
     }
 
-    /// Answers the last schedule's location, and random seconds that it holds.
-    fn back_up_under_load(&self, store: &mut Store) -> Result<(String, Vec<Moment>), String> {
+    /// Returns the last schedule's location, and random seconds that it holds.
+    fn back_up_under_load(&self, store: &mut Store) -> Result<(String, Vec<Timestamp>), String> {
         let (target, window) = (&self.target, self.plan.window);
-        let load = Load::start(self.rig, target, self.http, self.plan.clients)?;
+        let load = Load::start(self.harness, target, self.http, self.plan.clients)?;
         // Caches fill first.
         load.watch(window)?;
-        let (mut turns, mut location, mut moments) = (Vec::new(), String::new(), Vec::new());
+        let (mut iterations, mut location, mut instants) = (Vec::new(), String::new(), Vec::new());
         let mut before = load.watch(window)?;
-        for turn in 1..=self.plan.turns {
-            location = store.location(&format!("turn{turn}"));
+        for iteration in 1..=self.plan.iterations {
+            location = store.location(&format!("turn{iteration}"));
             let backup = load.during(|| {
                 schedule::create(target, &location)?;
                 schedule::wait_backup(target)
             })?;
             let archive = load.watch(window)?;
-            if turn == self.plan.turns {
-                moments = self.go_on(store, &location)?;
+            if iteration == self.plan.iterations {
+                instants = self.go_on(store, &location)?;
             }
             schedule::remove(target)?;
             let after = load.watch(window)?;
-            turns.push(Turn { before, backup, archive, after });
+            iterations.push(Iteration { before, backup, archive, after });
             before = after;
         }
         load.finish()?;
-        loss::report(&turns);
-        Ok((location, moments))
+        loss::report(&iterations);
+        Ok((location, instants))
     }
 
     /// Takes the incremental backups, and draws seconds from the full one's until after the last.
-    fn go_on(&self, store: &mut Store, location: &str) -> Result<Vec<Moment>, String> {
+    fn go_on(&self, store: &mut Store, location: &str) -> Result<Vec<Timestamp>, String> {
         let target = &self.target;
         let first = schedule::second_from(target, "(SELECT last_full_backup FROM pg_backup_schedules)")?;
         for number in 1..=INCREMENTALS {
@@ -127,14 +127,14 @@ impl Living<'_> {
             say(&format!("incremental backup {number}: {size}, {entries} entries, {seconds:.1} s{note}"));
             std::thread::sleep(self.plan.window);
         }
-        let last = schedule::second_from(target, "clock_timestamp()")?.max(first + self.plan.moments as u64);
-        schedule::wait_archive(target, &Moment::of_second(target, last)?)?;
-        let mut rng = StdRng::seed_from_u64(self.rig.seed);
-        let mut seconds = (first..=last).choose_multiple(&mut rng, self.plan.moments);
+        let last = schedule::second_from(target, "clock_timestamp()")?.max(first + self.plan.instants as u64);
+        schedule::wait_archive(target, &Timestamp::of_second(target, last)?)?;
+        let mut rng = StdRng::seed_from_u64(self.harness.seed);
+        let mut seconds = (first..=last).choose_multiple(&mut rng, self.plan.instants);
         seconds.sort_unstable();
         let offsets: Vec<u64> = seconds.iter().map(|second| second - first).collect();
         say(&format!("seconds {offsets:?} of the {} after the full backup's", last - first));
-        seconds.into_iter().map(|second| Moment::of_second(target, second)).collect()
+        seconds.into_iter().map(|second| Timestamp::of_second(target, second)).collect()
     }
 
     /// TPC-B deletes nothing, and leaves the large tables alone.
@@ -150,13 +150,18 @@ impl Living<'_> {
 }
 
 /// Restores, starts, and hashes.
-fn restore(rig: &Rig, location: &str, moment: &Moment, struck: Option<&mut Store>) -> Result<Hashes, String> {
-    let data_dir = rig.path("restored");
-    let restore = || command::succeed(&mut command::restore(rig, location, Some(moment), &data_dir));
+fn restore(
+    harness: &Harness,
+    location: &str,
+    instant: &Timestamp,
+    struck: Option<&mut Store>,
+) -> Result<Hashes, String> {
+    let data_dir = harness.path("restored");
+    let restore = || command::succeed(&mut command::restore(harness, location, Some(instant), &data_dir));
     let (((), note), restoring) = timed(|| despite_outage(struck, restore))?;
-    let size = megabytes(size_of_folder(&data_dir));
-    let ((server, _), starting) = timed(|| rig.start(&data_dir))?;
-    say(&format!("restore to {moment}: {size}, {restoring:.1} s{note}; start {starting:.1} s"));
+    let size = megabytes(size_of_directory(&data_dir));
+    let ((server, _), starting) = timed(|| harness.start(&data_dir))?;
+    say(&format!("restore to {instant}: {size}, {restoring:.1} s{note}; start {starting:.1} s"));
     let found = Hashes::now(&server.target)?;
     balance_check(&server.target)?;
     drop(server);
@@ -165,7 +170,7 @@ fn restore(rig: &Rig, location: &str, moment: &Moment, struck: Option<&mut Store
 }
 
 /// What was restored must be what was expected `at` its own second, and at no other.
-fn judge(found: &Hashes, expected: &[Hashes], at: usize) -> Result<(), String> {
+fn check(found: &Hashes, expected: &[Hashes], at: usize) -> Result<(), String> {
     found.must_equal(&expected[at])?;
     if expected.iter().filter(|other| found.must_equal(other).is_ok()).count() > 1 {
         return Err("the negative control failed: another second has the same hashes".into());
@@ -188,7 +193,7 @@ fn despite_outage<T: Send>(
         match running.join().map_err(|_| "a step panicked".to_owned())? {
             Ok(done) if inside => Ok((done, " (the store was killed, and it went on)")),
             Ok(done) => Ok((done, " (the store was killed after its end)")),
-            Err(_) if inside => Ok((step()?, " (the store was killed, and it was begun again)")),
+            Err(_) if inside => Ok((step()?, " (the store was killed, and it was retried)")),
             Err(error) => Err(error),
         }
     })

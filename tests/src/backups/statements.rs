@@ -1,11 +1,11 @@
 //! pg_stat_statements under pgbench: whether it counts what pgbench counts, and what that costs.
 
+use bench::paired::{Side, alternate, statement};
 use bench::pgbench::{Cell, Protocol, Script};
 use bench::report::{Row, Run, median};
-use bench::turns::{Side, alternate, statement};
 use launcher::wire::Target;
 
-use super::{Data, Rig, say};
+use super::{Data, Harness, say};
 
 /// How far the calls of a statement may be from pgbench's transactions.
 const TOLERANCE_PERCENT: f64 = 3.0;
@@ -28,8 +28,8 @@ pub struct Plan {
     pub clients: u32,
 }
 
-pub fn run(rig: &Rig, data: &Data, plan: &Plan) -> Result<(), String> {
-    let (server, _) = rig.start(&rig.path("living"))?;
+pub fn run(harness: &Harness, data: &Data, plan: &Plan) -> Result<(), String> {
+    let (server, _) = harness.start(&harness.path("living"))?;
     let pgbench = Data::pgbench()?;
     statement(&server.target, "CREATE EXTENSION pg_stat_statements")?;
     data.load_pgbench(&server.target)?;

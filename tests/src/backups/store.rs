@@ -1,4 +1,4 @@
-//! Where backups go: a folder, or an S3 server that can be killed.
+//! Where backups go: a directory, or an S3 server that can be killed.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -7,13 +7,13 @@ use std::time::Duration;
 use launcher::Server;
 use launcher::s3::Minio;
 
-/// How long a killed S3 server stays away: more than one turn of the archive.
+/// How long a killed S3 server stays away: more than one archive interval.
 const OUTAGE: Duration = Duration::from_millis(1500);
 
 /// A store that is ready for backups.
 #[derive(Debug)]
 pub enum Store {
-    Folder(PathBuf),
+    Directory(PathBuf),
     S3(S3),
 }
 
@@ -25,15 +25,15 @@ pub struct S3 {
 }
 
 impl Store {
-    /// A folder below `place`.
-    pub fn folder(place: &Path) -> Result<Store, String> {
-        let folder = std::path::absolute(place.join("store"));
-        folder.map(Store::Folder).map_err(|error| format!("{}: {error}", place.display()))
+    /// A directory below `dir`.
+    pub fn directory(dir: &Path) -> Result<Store, String> {
+        let directory = std::path::absolute(dir.join("store"));
+        directory.map(Store::Directory).map_err(|error| format!("{}: {error}", dir.display()))
     }
 
-    /// Starts `program`, which is MinIO, with its objects below `place`.
-    pub fn s3(program: &Path, place: &Path) -> Result<Store, String> {
-        let minio = Minio::new(program, &place.join("s3"))?;
+    /// Starts `program`, which is MinIO, with its objects below `dir`.
+    pub fn s3(program: &Path, dir: &Path) -> Result<Store, String> {
+        let minio = Minio::new(program, &dir.join("s3"))?;
         let server = minio.start()?;
         Ok(Store::S3(S3 { minio, server }))
     }
@@ -41,7 +41,7 @@ impl Store {
     /// The location with this name.
     pub(super) fn location(&self, name: &str) -> String {
         match self {
-            Store::Folder(folder) => folder.join(name).display().to_string(),
+            Store::Directory(directory) => directory.join(name).display().to_string(),
             Store::S3(s3) => s3.minio.location(name),
         }
     }
@@ -49,7 +49,7 @@ impl Store {
     /// What servers and commands need in their environment.
     pub fn environment(&self) -> Vec<(String, String)> {
         match self {
-            Store::Folder(_) => Vec::new(),
+            Store::Directory(_) => Vec::new(),
             Store::S3(s3) => s3.minio.environment(),
         }
     }
@@ -57,7 +57,7 @@ impl Store {
     /// The store's process, if it has one.
     pub(super) fn process(&mut self) -> Option<&mut S3> {
         match self {
-            Store::Folder(_) => None,
+            Store::Directory(_) => None,
             Store::S3(s3) => Some(s3),
         }
     }
@@ -76,7 +76,7 @@ impl S3 {
 impl fmt::Display for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Store::Folder(_) => "folder",
+            Store::Directory(_) => "directory",
             Store::S3(_) => "s3",
         })
     }

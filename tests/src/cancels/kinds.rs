@@ -12,7 +12,7 @@ pub(super) struct Kind {
     pub(super) commits: &'static str,
     /// Lines for a COPY.
     pub(super) data: &'static str,
-    /// Asks for the state that it has left.
+    /// Queries the state that it has left.
     pub(super) state: &'static str,
     /// Where that may be: as it was before, and behind each commit on its way.
     pub(super) states: &'static [&'static str],

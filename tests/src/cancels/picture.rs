@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use launcher::wire::{Target, Wire, WireError};
 
-use super::PATIENCE;
+use super::TIMEOUT;
 
-/// Definitions, each line with its object in front.
-const DEFINITIONS: &[&str] = &[
+/// Catalog queries, each line with its object in front.
+const CATALOG_QUERIES: &[&str] = &[
     "SELECT n.nspname, c.relname, c.oid, c.relkind, c.relfilenode, c.relnatts, c.reltuples, c.relacl \
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname LIKE 'cancelled%' ORDER BY 1, 2",
     "SELECT n.nspname, c.relname, a.attnum, a.attname, format_type(a.atttypid, a.atttypmod), a.atthasdef, a.attisdropped \
@@ -32,9 +32,9 @@ const ROWS: &str = "SELECT count(*), sum(hashtext(r::text)::bigint) FROM";
 
 pub(super) fn take(target: &Target) -> Result<Vec<String>, String> {
     let taken = || -> Result<Vec<String>, WireError> {
-        let mut wire = Wire::connect(target, PATIENCE)?;
+        let mut wire = Wire::connect(target, TIMEOUT)?;
         let mut lines = vec![];
-        for sql in DEFINITIONS {
+        for sql in CATALOG_QUERIES {
             lines.extend(rows(&mut wire, sql)?);
         }
         for name in rows(&mut wire, WITH_ROWS)? {
@@ -47,11 +47,11 @@ pub(super) fn take(target: &Target) -> Result<Vec<String>, String> {
 }
 
 fn rows(wire: &mut Wire, sql: &str) -> Result<Vec<String>, WireError> {
-    let answers = wire.simple(sql)?;
+    let results = wire.simple(sql)?;
     let line = |row: &Vec<Option<String>>| {
         row.iter().map(|value| value.as_deref().unwrap_or("-")).collect::<Vec<_>>().join(" ")
     };
-    Ok(answers.iter().flat_map(|answer| &answer.rows).map(line).collect())
+    Ok(results.iter().flat_map(|result| &result.rows).map(line).collect())
 }
 
 /// The lines that only one of them has.
@@ -65,7 +65,7 @@ pub(super) fn difference(before: &[String], after: &[String]) -> Option<String> 
 
 /// Waits until nobody works any more for a client that has hung up.
 pub(super) fn await_rest(target: &Target) -> Result<(), String> {
-    let mut wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
+    let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
     let is_phantomdb = wire.simple("SELECT 1 FROM pg_jobs LIMIT 0").is_ok();
     let jobs = if is_phantomdb { "(SELECT count(*) FROM pg_jobs)" } else { "0" };
     let working = format!(
@@ -74,11 +74,11 @@ pub(super) fn await_rest(target: &Target) -> Result<(), String> {
     );
     let began = Instant::now();
     loop {
-        let answers = wire.simple(&working).map_err(|error| format!("{working}: {error}"))?;
-        if answers.first().and_then(|answer| answer.single()) == Some("0") {
+        let results = wire.simple(&working).map_err(|error| format!("{working}: {error}"))?;
+        if results.first().and_then(|result| result.single()) == Some("0") {
             return Ok(());
         }
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > TIMEOUT {
             return Err("somebody still works for a client that has gone".into());
         }
         sleep(Duration::from_millis(5));

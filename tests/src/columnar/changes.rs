@@ -1,9 +1,9 @@
-//! Statements that change the table's rows or its definition.
+//! Statements that change the table's rows or its schema.
 
 use rand::Rng;
 use rand::rngs::StdRng;
 
-use super::queries::condition;
+use super::queries::predicate;
 use super::table::{GAP, Table, literal, pick};
 use super::types::Type;
 
@@ -51,13 +51,13 @@ pub(super) fn of_rows(table: &mut Table, random: &mut StdRng) -> Change {
         6 => format!(
             "UPDATE t SET {} = {value} WHERE id % 5 = 0 AND {}",
             column.name,
-            condition(table, random)
+            predicate(table, random)
         ),
         7 => format!("UPDATE t SET g = (g + 1) % 7, v = NULL WHERE {near}"),
-        8 => format!("UPDATE t SET v = id WHERE {}", condition(table, random)),
+        8 => format!("UPDATE t SET v = id WHERE {}", predicate(table, random)),
         9 => format!("UPDATE t SET id = {} WHERE id = {}", new_ids(table, 1).start, id / GAP * GAP),
         10..13 => format!("DELETE FROM t WHERE {near}"),
-        13 => format!("DELETE FROM t WHERE id % 11 = 0 AND {}", condition(table, random)),
+        13 => format!("DELETE FROM t WHERE id % 11 = 0 AND {}", predicate(table, random)),
         14 => {
             let ids = new_ids(table, random.random_range(1..40));
             return lines(ids.map(|id| table.row(random, id)));
@@ -98,8 +98,8 @@ pub(super) fn large(table: &mut Table, random: &mut StdRng) -> Change {
     }))
 }
 
-/// Changes the definition that the rig knows, and answers the statement that does the same.
-pub(super) fn of_definition(table: &mut Table, random: &mut StdRng) -> String {
+/// Changes the schema that the harness knows, and returns the statement that does the same.
+pub(super) fn of_schema(table: &mut Table, random: &mut StdRng) -> String {
     let at = random.random_range(0..table.columns.len());
     let column = table.columns[at].clone();
     let (name, targets) = (&column.name, column.of.items("becomes"));

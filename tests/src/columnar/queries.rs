@@ -9,7 +9,7 @@ use super::types::Compare;
 
 /// Any query.
 pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
-    let filter = if random.random_ratio(1, 4) { "true".into() } else { conditions(table, random) };
+    let filter = if random.random_ratio(1, 4) { "true".into() } else { predicates(table, random) };
     let column = table.any_column(random);
     let (name, compare) = (&column.name, column.of.compare());
     match random.random_range(0..20) {
@@ -46,7 +46,7 @@ pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
     }
 }
 
-/// Every column of the rows that pass a condition.
+/// Every column of the rows that satisfy a predicate.
 pub(super) fn whole_rows(table: &Table, filter: &str) -> String {
     let all: Vec<&str> = table.columns.iter().map(|column| column.name.as_str()).collect();
     format!("SELECT id, g, v, md5(pad), {} FROM t WHERE {filter}", all.join(", "))
@@ -78,7 +78,7 @@ fn aggregate(table: &Table, random: &mut StdRng) -> String {
         0 => pick(random, &["count(*)", "sum(v)", "max(id)", "sum(length(pad))"]).into(),
         1..4 => extreme(table, random),
         4 if compare >= Compare::Order => format!("count(DISTINCT {name})"),
-        5 => format!("count(*) FILTER (WHERE {})", condition(table, random)),
+        5 => format!("count(*) FILTER (WHERE {})", predicate(table, random)),
         _ => of_type(random, column, "sums").unwrap_or(format!("count({name})")),
     }
 }
@@ -91,8 +91,8 @@ fn extreme(table: &Table, random: &mut StdRng) -> String {
     }
 }
 
-fn conditions(table: &Table, random: &mut StdRng) -> String {
-    let (first, second) = (condition(table, random), condition(table, random));
+fn predicates(table: &Table, random: &mut StdRng) -> String {
+    let (first, second) = (predicate(table, random), predicate(table, random));
     match random.random_range(0..8) {
         0..2 => format!("{first} AND {second}"),
         2 => format!("({first} OR {second})"),
@@ -107,13 +107,13 @@ fn ids(table: &Table, random: &mut StdRng) -> String {
     format!("id BETWEEN {first} AND {}", first + pick(random, &[10, 100]))
 }
 
-/// A condition on one column, in parentheses.
-pub(super) fn condition(table: &Table, random: &mut StdRng) -> String {
+/// A predicate on one column, in parentheses.
+pub(super) fn predicate(table: &Table, random: &mut StdRng) -> String {
     let column = table.any_column(random);
     let (name, compare) = (&column.name, column.of.compare());
     let (a, b) = (table.constant(random, column), table.constant(random, column));
     let order = pick(random, &["<", "<=", ">", ">="]);
-    let condition = match random.random_range(0..20) {
+    let predicate = match random.random_range(0..20) {
         0 => ids(table, random),
         1 => format!("id {order} {}", table.any_id(random)),
         2 => pick(random, &["g = 3", "g < 2", "v > 0", "v IS NULL", "pad IS NOT NULL"]).into(),
@@ -129,5 +129,5 @@ pub(super) fn condition(table: &Table, random: &mut StdRng) -> String {
         14 => format!("{name} IS NULL"),
         _ => of_type(random, column, "tests").unwrap_or(format!("{name} IS NOT NULL")),
     };
-    format!("({condition})")
+    format!("({predicate})")
 }

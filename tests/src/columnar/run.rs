@@ -1,4 +1,4 @@
-//! A whole run: lives of the server, and what ends them.
+//! A whole run: incarnations of the server, and what ends them.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bench::analytics::stage::connect;
+use bench::paired::beside;
 use bench::report::say;
-use bench::turns::beside;
 use clap::Args;
 use launcher::phantomdb::Phantomdb;
 use launcher::running::{Running, files_below};
@@ -16,17 +16,17 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
-use super::judge::Tally;
-use super::life::{Life, World};
+use super::check::Stats;
+use super::incarnation::{Incarnation, World};
 use super::session::{Session, is_conflict};
 use super::table::{GAP, Table, pick};
-use super::types::DEFINITIONS;
+use super::types::SCHEMA;
 
 /// Little memory makes transactions large soon, small ranges split, and deleted rows are collected while the run lasts.
 const START_ARGUMENTS: [&str; 3] = ["--memory=128MiB", "--range-size=256KiB", "--gc-ttl=1s"];
 /// Between two statements of the writer in the background.
 const WRITER_PAUSE: Duration = Duration::from_millis(20);
-/// Of so many damaged segments a query reads one before it is made again.
+/// Of so many damaged segments a query reads one before it is rebuilt.
 const DAMAGED_SURELY_MET: usize = 30;
 
 #[derive(Args)]
@@ -48,23 +48,23 @@ pub struct Sizes {
     no_writer: bool,
 }
 
-/// Runs in a directory of its own, where `script.sql` tells afterwards what was done.
-pub fn run(sizes: &Sizes, seed: u64, place: &Path) -> Result<(), String> {
-    let script = File::create(place.join("script.sql")).map_err(|error| error.to_string())?;
-    let mut node = Phantomdb::new(&sizes.binary, &place.join("data"));
+/// Runs in a directory of its own, where `script.sql` records what was done.
+pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), String> {
+    let script = File::create(dir.join("script.sql")).map_err(|error| error.to_string())?;
+    let mut node = Phantomdb::new(&sizes.binary, &dir.join("data"));
     node.arguments = START_ARGUMENTS.map(String::from).into();
     let mut node = Running::start(node)?;
-    Session::open("main", node.target(), &script)?.run(DEFINITIONS)?;
+    Session::open("main", node.target(), &script)?.run(SCHEMA)?;
     let random = StdRng::seed_from_u64(seed);
-    let mut world = World { random, table: Table::new(sizes.rows), tally: Tally::default() };
+    let mut world = World { random, table: Table::new(sizes.rows), stats: Stats::default() };
     let (mut damaged, mut noticed) = (0, 0);
     for start in 1..=sizes.starts {
         live(sizes, &mut world, &node, &script, sizes.queries * start / sizes.starts)?;
         let metrics = node.metrics()?;
         let ranges = metrics.count("phantomdb_ranges")?;
         noticed += metrics.count("phantomdb_columnar_segments_damaged_total")?;
-        let tally = &world.tally;
-        say(&format!("start {start}, {ranges} ranges, {noticed} of {damaged} damaged segments met: {tally}"));
+        let stats = &world.stats;
+        say(&format!("start {start}, {ranges} ranges, {noticed} of {damaged} damaged segments met: {stats}"));
         if start == sizes.starts {
             break;
         }
@@ -79,19 +79,19 @@ pub fn run(sizes: &Sizes, seed: u64, place: &Path) -> Result<(), String> {
             "kill -9"
         };
         writeln!(&script, "-- {end}").map_err(|error| error.to_string())?;
-        node.revive()?;
+        node.restart()?;
     }
     if damaged >= DAMAGED_SURELY_MET && noticed == 0 {
         return Err(format!("no query met any of {damaged} damaged segments"));
     }
-    world.tally.check()
+    world.stats.check()
 }
 
 fn live(sizes: &Sizes, world: &mut World, node: &Running, script: &File, until: u64) -> Result<(), String> {
     let mut random = StdRng::seed_from_u64(world.random.random());
-    let mut life = Life::begin(world, node, script)?;
+    let mut incarnation = Incarnation::begin(world, node, script)?;
     if sizes.no_writer {
-        return life.live_until(until);
+        return incarnation.live_until(until);
     }
     // Commits that come while a query reads or a segment is built.
     let mut wire = connect(node.target())?;
@@ -104,7 +104,7 @@ fn live(sizes: &Sizes, world: &mut World, node: &Running, script: &File, until: 
         }
     };
     // The sessions go with the closure: the writer may be waiting for one that has failed.
-    beside(move || life.live_until(until), write)
+    beside(move || incarnation.live_until(until), write)
 }
 
 /// Kills the server while it commits or builds segments.
@@ -121,7 +121,7 @@ fn kill_at_work(world: &mut World, node: &mut Running, script: &File) -> Result<
     Ok(())
 }
 
-/// Damages half of the segments, each by a flipped bit, a cut or its removal; answers how many.
+/// Damages half of the segments, each by a flipped bit, a cut or its removal; returns how many.
 fn damage(data_dir: &Path, random: &mut StdRng) -> io::Result<usize> {
     // How many files there are depends on timing, and must not change the statements that follow.
     let mut random = StdRng::seed_from_u64(random.random());

@@ -1,4 +1,4 @@
-//! A connection that writes what it sends to the run's script, from which a difference can be made again.
+//! A connection that writes what it sends to the run's script, from which a difference can be reproduced.
 
 use std::fs::File;
 use std::io::Write;
@@ -10,7 +10,7 @@ use launcher::wire::{Target, Wire, WireError, frontend};
 use super::changes::Change;
 
 /// A statement that takes longer hangs.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Serialization failure and deadlock, which the writer in the background can cause.
 const CONFLICTS: [&str; 2] = ["40001", "40P01"];
 
@@ -26,7 +26,7 @@ pub(super) struct Session<'a> {
 
 impl<'a> Session<'a> {
     pub(super) fn open(name: &'static str, target: &Target, script: &'a File) -> Result<Session<'a>, String> {
-        let wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
+        let wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
         Ok(Session { name, wire, script })
     }
 
@@ -51,7 +51,7 @@ impl<'a> Session<'a> {
 
     /// Statements that nothing may keep from succeeding.
     pub(super) fn run(&mut self, sql: &str) -> Result<(), String> {
-        self.send(sql).and_then(|()| self.wire.answers()).map(drop).map_err(|error| format!("{sql}: {error}"))
+        self.send(sql).and_then(|()| self.wire.results()).map(drop).map_err(|error| format!("{sql}: {error}"))
     }
 
     /// `false`: it met a conflict, and its transaction has failed.
@@ -60,10 +60,10 @@ impl<'a> Session<'a> {
             Change::Sql(sql) => (sql.as_str(), self.send(sql)),
             Change::Copy(lines) => ("COPY", self.copy(lines)),
         };
-        match outcome.and_then(|()| self.wire.answers()) {
+        match outcome.and_then(|()| self.wire.results()) {
             Ok(_) => Ok(true),
             Err(error) if is_conflict(&error) => {
-                self.record("-- refused: a conflict").map(|()| false).map_err(|error| error.to_string())
+                self.record("-- rejected: a conflict").map(|()| false).map_err(|error| error.to_string())
             }
             Err(error) => Err(format!("{what:.2000}: {error}")),
         }
@@ -72,10 +72,10 @@ impl<'a> Session<'a> {
     fn copy(&mut self, lines: &str) -> Result<(), WireError> {
         self.send("COPY t FROM STDIN")?;
         self.script.write_all(format!("{lines}\\.\n").as_bytes())?;
-        let answer = self.wire.receive()?;
-        if answer.tag == b'E' {
-            let error = WireError::Db(Box::new(answer.error()?));
-            return self.wire.answers().and(Err(error));
+        let result = self.wire.receive()?;
+        if result.tag == b'E' {
+            let error = WireError::Db(Box::new(result.error()?));
+            return self.wire.results().and(Err(error));
         }
         for chunk in lines.as_bytes().chunks(1 << 16) {
             self.wire.send(&frontend::copy_data(chunk))?;

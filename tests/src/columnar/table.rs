@@ -1,4 +1,4 @@
-//! What the rig knows of its table `t`: the columns and how their values are drawn, not the rows.
+//! What the harness knows of its table `t`: the columns and how their values are drawn, not the rows.
 //!
 //! Four columns are always there: `id`, which no two rows share, `g` with few values, `v`, which a writer in the
 //! background counts up, and `pad` for large values.
@@ -53,7 +53,7 @@ impl Table {
         Table { columns: vec![], labels, rows, end: rows * GAP, names: 0 }
     }
 
-    /// Takes new columns, and answers the statement that makes such a table.
+    /// Takes new columns, and returns the statement that makes such a table.
     pub(super) fn create(&mut self, random: &mut StdRng) -> String {
         self.columns = (0..random.random_range(4..12)).map(|_| self.new_column(random)).collect();
         let first = &mut self.columns[0];

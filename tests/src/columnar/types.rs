@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 /// What the file's types need in the database.
-pub(super) const DEFINITIONS: &str = "CREATE EXTENSION citext; CREATE DOMAIN quantity AS integer CHECK (VALUE >= 0); \
+pub(super) const SCHEMA: &str = "CREATE EXTENSION citext; CREATE DOMAIN quantity AS integer CHECK (VALUE >= 0); \
     CREATE TYPE mood AS ENUM ('low', 'middling', 'high'); CREATE TYPE pair AS (n integer, t text)";
 
 pub(super) static TYPES: LazyLock<Vec<Type>> =

@@ -10,7 +10,7 @@ use bench::pgbench::Protocol;
 use clap::{Args, ValueEnum};
 use launcher::cluster;
 use system_tests::backups::store::Store;
-use system_tests::backups::{Data, Rig, dropped, kills, peer, seconds, statements};
+use system_tests::backups::{Data, Harness, dropped, kills, peer, seconds, statements};
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Part {
@@ -28,7 +28,8 @@ enum Part {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum StoreKind {
-    Folder,
+    #[value(alias = "folder")]
+    Directory,
     /// MinIO on loopback, which is killed in between.
     S3,
 }
@@ -43,12 +44,12 @@ pub(crate) struct Options {
     #[arg(long, value_enum, value_delimiter = ',', default_value = "seconds,peer,kills,dropped,statements")]
     parts: Vec<Part>,
     /// Where backups go; with both, one after the other.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "folder")]
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "directory")]
     store: Vec<StoreKind>,
     /// MinIO's server.
     #[arg(long, default_value = "minio")]
     minio: PathBuf,
-    /// Of the random moments [default: a new one, which is printed].
+    /// Of the random times [default: a new one, which is printed].
     #[arg(long)]
     seed: Option<u64>,
     /// seconds, peer: TPC-H's scale factor.
@@ -61,11 +62,11 @@ pub(crate) struct Options {
     #[arg(long, default_value = "8")]
     clients: NonZeroU32,
     /// seconds: how many are restored.
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(2..))]
-    moments: u16,
+    #[arg(long, alias = "moments", default_value_t = 5, value_parser = clap::value_parser!(u16).range(2..))]
+    instants: u16,
     /// seconds: how often the load is measured with a full backup, with the archive alone, and with neither.
-    #[arg(long, default_value = "3")]
-    turns: NonZeroU32,
+    #[arg(long, alias = "turns", default_value = "3")]
+    iterations: NonZeroU32,
     /// seconds: the length of such a window, and the time between two backups.
     #[arg(long, default_value = "4")]
     window_seconds: NonZeroU32,
@@ -108,7 +109,7 @@ pub(crate) fn main(options: Options) -> ExitCode {
     for part in &options.parts {
         println!("{part:?} (--seed {seed})");
         let began = Instant::now();
-        match in_own_place(&options, *part, seed) {
+        match in_temp_dir(&options, *part, seed) {
             Ok(()) => println!("  passed in {} s", began.elapsed().as_secs()),
             Err(error) => {
                 eprintln!("backups: {part:?}: FAILED: {error}");
@@ -119,36 +120,36 @@ pub(crate) fn main(options: Options) -> ExitCode {
     code
 }
 
-fn in_own_place(options: &Options, part: Part, seed: u64) -> Result<(), String> {
-    let place = launcher::place("backups", &options.work_dir)?;
-    let outcome = run(options, part, seed, place.path());
-    outcome.map_err(|error| format!("{error}\ndata and logs are in {}", place.keep().display()))
+fn in_temp_dir(options: &Options, part: Part, seed: u64) -> Result<(), String> {
+    let dir = launcher::temp_dir("backups", &options.work_dir)?;
+    let outcome = run(options, part, seed, dir.path());
+    outcome.map_err(|error| format!("{error}\ndata and logs are in {}", dir.keep().display()))
 }
 
-fn run(options: &Options, part: Part, seed: u64, place: &Path) -> Result<(), String> {
+fn run(options: &Options, part: Part, seed: u64, dir: &Path) -> Result<(), String> {
     let mut stores = match part {
-        Part::Seconds | Part::Kills | Part::Dropped => options.stores(place)?,
+        Part::Seconds | Part::Kills | Part::Dropped => options.stores(dir)?,
         Part::Peer | Part::Statements => Vec::new(),
     };
-    let mut model = cluster::model(&options.binary, place, &options.start_args)?;
+    let mut model = cluster::model(&options.binary, dir, &options.start_args)?;
     model.environment = stores.iter().flat_map(Store::environment).collect();
-    let (rig, data) = (Rig { model, seed }, options.data());
+    let (harness, data) = (Harness { model, seed }, options.data());
     match part {
-        Part::Seconds => seconds::run(&rig, &data, &options.seconds(), &mut stores),
-        Part::Peer => peer::run(&rig, &data),
-        Part::Kills => stores.iter_mut().try_for_each(|store| kills::run(&rig, store, &options.kills())),
+        Part::Seconds => seconds::run(&harness, &data, &options.seconds(), &mut stores),
+        Part::Peer => peer::run(&harness, &data),
+        Part::Kills => stores.iter_mut().try_for_each(|store| kills::run(&harness, store, &options.kills())),
         Part::Dropped => {
-            stores.iter().try_for_each(|store| dropped::run(&rig, store, options.dropped_rows.into()))
+            stores.iter().try_for_each(|store| dropped::run(&harness, store, options.dropped_rows.into()))
         }
-        Part::Statements => statements::run(&rig, &data, &options.statements()),
+        Part::Statements => statements::run(&harness, &data, &options.statements()),
     }
 }
 
 impl Options {
-    fn stores(&self, place: &Path) -> Result<Vec<Store>, String> {
+    fn stores(&self, dir: &Path) -> Result<Vec<Store>, String> {
         let open = |kind: &StoreKind| match kind {
-            StoreKind::Folder => Store::folder(place),
-            StoreKind::S3 => Store::s3(&self.minio, place),
+            StoreKind::Directory => Store::directory(dir),
+            StoreKind::S3 => Store::s3(&self.minio, dir),
         };
         self.store.iter().map(open).collect()
     }
@@ -163,8 +164,8 @@ impl Options {
 
     fn seconds(&self) -> seconds::Plan {
         seconds::Plan {
-            moments: self.moments.into(),
-            turns: self.turns.get(),
+            instants: self.instants.into(),
+            iterations: self.iterations.get(),
             window: Duration::from_secs(self.window_seconds.get().into()),
             clients: self.clients.get(),
         }

@@ -1,4 +1,4 @@
-//! `system-tests bad-input`: hostile messages and hopeless starts. Each gets a clear answer, and the server goes on.
+//! `system-tests bad-input`: hostile messages and hopeless starts. Each gets a clear response, and the server goes on.
 
 use std::fs;
 use std::net::TcpListener;
@@ -11,10 +11,10 @@ use launcher::phantomdb::Phantomdb;
 use launcher::wire::{Target, Wire, WireError, frontend};
 use launcher::{Server, free_port};
 
-/// The longest that a start which must fail may take.
+/// Timeout of a start that must fail.
 const FAILING_START: Duration = Duration::from_secs(20);
-/// The longest that one answer may take.
-const ANSWER: Duration = Duration::from_secs(60);
+/// Timeout of one response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Hostile messages and hopeless starts.
 #[derive(Args)]
@@ -30,8 +30,7 @@ pub(crate) struct Options {
     work_dir: PathBuf,
 }
 
-/// Instead of a SQLSTATE: any error, or the end of the connection, which is PostgreSQL's answer to a length that
-/// cannot be.
+/// Instead of a SQLSTATE: any error, or the end of the connection, which is PostgreSQL's response to a length that cannot be.
 const CLOSED: &str = "closed";
 
 /// One test's name and what it found.
@@ -48,7 +47,7 @@ pub(crate) fn main(options: Options) -> ExitCode {
     };
     for (name, finding) in &findings {
         match finding {
-            Ok(answer) => println!("ok    {name}: {}", answer.replace('\n', " ")),
+            Ok(result) => println!("ok    {name}: {}", result.replace('\n', " ")),
             Err(fault) => println!("FAIL  {name}: {}", fault.replace('\n', " ")),
         }
     }
@@ -58,9 +57,9 @@ pub(crate) fn main(options: Options) -> ExitCode {
 }
 
 fn run(options: &Options) -> Result<Vec<Finding>, String> {
-    let place = tempfile::Builder::new().prefix("phantomdb-bad-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    let node = Phantomdb::new(&options.binary, &place.path().join("data"));
+    let dir = tempfile::Builder::new().prefix("phantomdb-bad-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let node = Phantomdb::new(&options.binary, &dir.path().join("data"));
     let mut server = started(&node)?;
     sql(&server.target, "CREATE TABLE kept (id int PRIMARY KEY, v text)")
         .map_err(|error| error.to_string())?;
@@ -70,14 +69,14 @@ fn run(options: &Options) -> Result<Vec<Finding>, String> {
         .map_err(|error| error.to_string())?;
     let mut findings = on_the_wire(&server.target);
     findings
-        .push(("second start on the same directory".into(), refused(&options.binary, &node.data_dir, &[])));
-    findings.push(("busy port".into(), busy_port(options, place.path())));
-    let other = place.path().join("other");
-    findings.push(("unknown flag".into(), refused(&options.binary, &other, &["--sql-adr", "127.0.0.1:1"])));
-    findings.push(("bad memory".into(), refused(&options.binary, &other, &["--memory", "lots"])));
-    findings.push(("unknown key in the configuration".into(), unknown_key(options, place.path())));
-    // It reads the store until it is told to end.
-    let mut busy = Wire::connect(&server.target, ANSWER).map_err(|error| error.to_string())?;
+        .push(("second start on the same directory".into(), rejected(&options.binary, &node.data_dir, &[])));
+    findings.push(("busy port".into(), busy_port(options, dir.path())));
+    let other = dir.path().join("other");
+    findings.push(("unknown flag".into(), rejected(&options.binary, &other, &["--sql-adr", "127.0.0.1:1"])));
+    findings.push(("bad memory".into(), rejected(&options.binary, &other, &["--memory", "lots"])));
+    findings.push(("unknown key in the configuration".into(), unknown_key(options, dir.path())));
+    // It reads the store until it is stopped.
+    let mut busy = Wire::connect(&server.target, RESPONSE_TIMEOUT).map_err(|error| error.to_string())?;
     let endless =
         "SELECT sum((SELECT count(*) FROM kept WHERE id <> g)) FROM generate_series(1, 100000000) g";
     busy.send(&frontend::query(endless)).map_err(|error| error.to_string())?;
@@ -88,7 +87,7 @@ fn run(options: &Options) -> Result<Vec<Finding>, String> {
         if stopped.success() { Ok("exit 0".into()) } else { Err(stopped.to_string()) },
     ));
     if !options.no_flips {
-        findings.extend(flipped_bits(&node, place.path())?);
+        findings.extend(flipped_bits(&node, dir.path())?);
     }
     Ok(findings)
 }
@@ -100,14 +99,14 @@ fn started(node: &Phantomdb) -> Result<Server, String> {
 }
 
 fn sql(target: &Target, text: &str) -> Result<String, WireError> {
-    let answers = Wire::connect(target, ANSWER)?.simple(text)?;
-    Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
+    let results = Wire::connect(target, RESPONSE_TIMEOUT)?.simple(text)?;
+    Ok(results.first().and_then(|result| result.single()).unwrap_or_default().to_owned())
 }
 
 const NESTED_JSON: &str = "WITH RECURSIVE t(n, j) AS (SELECT 1, '[]'::jsonb UNION ALL
     SELECT n + 1, jsonb_build_array(j) FROM t WHERE n < 20000) SELECT max(n), count(j) FROM t";
 
-/// Bytes for an established connection. Whatever the answer, it comes, and the next connection works.
+/// Bytes for an established connection. Whatever the response, it comes, and the next connection works.
 fn on_the_wire(target: &Target) -> Vec<Finding> {
     let text = |sql: String| frontend::query(&sql);
     let sync = |mut bytes: Vec<u8>| {
@@ -151,19 +150,19 @@ fn on_the_wire(target: &Target) -> Vec<Finding> {
         ("an unknown setting", text("SET no_such_setting = 1".into()), "42704"),
     ];
     let finding = |(name, bytes, code): (&str, Vec<u8>, &str)| {
-        let answered = answer_to(target, &bytes, code);
+        let completed = response_to(target, &bytes, code);
         let alive = sql(target, "SELECT count(*) FROM kept").map_err(|error| format!("afterwards: {error}"));
         let whole =
             |count: String| if count == "1000" { Ok(()) } else { Err(format!("{count} rows afterwards")) };
-        (name.to_owned(), answered.and_then(|answer| alive.and_then(whole).map(|()| answer)))
+        (name.to_owned(), completed.and_then(|result| alive.and_then(whole).map(|()| result)))
     };
     cases.into_iter().map(finding).collect()
 }
 
-/// `code` empty: any orderly answer. Otherwise an error with this SQLSTATE.
-fn answer_to(target: &Target, bytes: &[u8], code: &str) -> Result<String, String> {
-    let mut wire = Wire::connect(target, ANSWER).map_err(|error| format!("connecting: {error}"))?;
-    // The server may refuse and close before it has read all of it.
+/// `code` empty: any orderly response. Otherwise an error with this SQLSTATE.
+fn response_to(target: &Target, bytes: &[u8], code: &str) -> Result<String, String> {
+    let mut wire = Wire::connect(target, RESPONSE_TIMEOUT).map_err(|error| format!("connecting: {error}"))?;
+    // The server may reject the message and close before it has read all of it.
     let sent = wire.send(bytes);
     if wire_is_short(bytes) {
         wire.set_timeout(Duration::from_secs(10)).map_err(|error| error.to_string())?;
@@ -179,13 +178,13 @@ fn answer_to(target: &Target, bytes: &[u8], code: &str) -> Result<String, String
                     Err(format!("wanted {code}: {error}"))
                 };
             }
-            Ok(message) if message.tag == b'Z' && code.is_empty() => return Ok("answered".into()),
+            Ok(message) if message.tag == b'Z' && code.is_empty() => return Ok("responded".into()),
             Ok(message) if message.tag == b'Z' => return Err(format!("no error, wanted {code}")),
             Ok(_) => {}
             Err(WireError::Io(error)) if code == CLOSED && error.kind() != std::io::ErrorKind::WouldBlock => {
                 return Ok("closed".into());
             }
-            Err(error) => return Err(format!("no answer ({error}; sending: {sent:?})")),
+            Err(error) => return Err(format!("no response ({error}; sending: {sent:?})")),
         }
     }
 }
@@ -194,21 +193,21 @@ fn wire_is_short(bytes: &[u8]) -> bool {
     bytes.len() < 64
 }
 
-fn busy_port(options: &Options, place: &Path) -> Result<String, String> {
+fn busy_port(options: &Options, dir: &Path) -> Result<String, String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(|error| error.to_string())?;
     let addr = listener.local_addr().map_err(|error| error.to_string())?;
-    refused(&options.binary, &place.join("busy"), &["--sql-addr", &addr.to_string()])
+    rejected(&options.binary, &dir.join("busy"), &["--sql-addr", &addr.to_string()])
 }
 
-fn unknown_key(options: &Options, place: &Path) -> Result<String, String> {
-    let file = place.join("bad.toml");
+fn unknown_key(options: &Options, dir: &Path) -> Result<String, String> {
+    let file = dir.join("bad.toml");
     fs::write(&file, "sql-adr = \"127.0.0.1:1\"\n").map_err(|error| error.to_string())?;
-    let line = refused(&options.binary, &place.join("config"), &["--config", &file.to_string_lossy()])?;
+    let line = rejected(&options.binary, &dir.join("config"), &["--config", &file.to_string_lossy()])?;
     if line.contains("sql-addr") { Ok(line) } else { Err(format!("the nearest key is not named: {line}")) }
 }
 
 /// Starts a node that must not start: non-zero exit in time, and something on stderr that says why.
-fn refused(binary: &Path, data_dir: &Path, arguments: &[&str]) -> Result<String, String> {
+fn rejected(binary: &Path, data_dir: &Path, arguments: &[&str]) -> Result<String, String> {
     let output = start_to_the_end(binary, data_dir, arguments)?;
     let error = String::from_utf8_lossy(&output.stderr).trim().to_owned();
     match (output.status.code(), error.is_empty()) {
@@ -242,12 +241,12 @@ fn start_to_the_end(binary: &Path, data_dir: &Path, arguments: &[&str]) -> Resul
     child.wait_with_output().map_err(|error| error.to_string())
 }
 
-/// Flips one bit in the middle of each file: the start is refused with a reason, or every row is right.
-fn flipped_bits(node: &Phantomdb, place: &Path) -> Result<Vec<Finding>, String> {
+/// Flips one bit in the middle of each file: the start is rejected with a reason, or every row is right.
+fn flipped_bits(node: &Phantomdb, dir: &Path) -> Result<Vec<Finding>, String> {
     let mut findings = Vec::new();
     for file in files_below(&node.data_dir) {
         let name = file.strip_prefix(&node.data_dir).unwrap_or(&file).display().to_string();
-        let copy = place.join("flipped");
+        let copy = dir.join("flipped");
         let copied = Command::new("cp").arg("-a").arg(&node.data_dir).arg(&copy).status();
         if !copied.is_ok_and(|status| status.success()) {
             return Err("cp -a failed".into());
@@ -274,7 +273,7 @@ fn after_flip(node: &Phantomdb, copy: &Path) -> Result<String, String> {
             fs::remove_file(copy.with_extension("out")).ok();
             let clear = !last.is_empty() && !log.contains("panicked");
             return if clear {
-                Ok(format!("refused: {last}"))
+                Ok(format!("rejected: {last}"))
             } else {
                 Err(format!("no clear reason: {last}"))
             };

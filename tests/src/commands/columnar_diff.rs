@@ -7,7 +7,7 @@ use bench::report::say;
 use clap::Args;
 use system_tests::columnar::run;
 
-/// Compares the columnar path with the row path while rows and definitions change and the server is killed.
+/// Compares the columnar path with the row path while rows and schemas change and the server is killed.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]
@@ -23,7 +23,7 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let seed = options.seed.unwrap_or_else(rand::random);
     say(&format!("columnar-diff --seed {seed}"));
-    let place = launcher::place("columnar", &options.work_dir)?;
-    run::run(&options.sizes, seed, place.path())
-        .map_err(|error| format!("{error}\nthe data and script.sql are kept in {}", place.keep().display()))
+    let dir = launcher::temp_dir("columnar", &options.work_dir)?;
+    run::run(&options.sizes, seed, dir.path())
+        .map_err(|error| format!("{error}\nthe data and script.sql are kept in {}", dir.keep().display()))
 }

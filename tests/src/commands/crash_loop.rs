@@ -1,5 +1,5 @@
-//! `system-tests crash-loop`: kill -9 under load, restart, compare with every acknowledged commit and every prepared transaction;
-//! again and again. Then the same for commits that are cancelled at random moments.
+//! `system-tests crash-loop`: kill -9 under load, restart, compare with every acknowledged commit and every prepared
+//! transaction; repeatedly. Then the same for commits that are cancelled at random times.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -10,7 +10,7 @@ use clap::Args;
 use launcher::Server;
 use launcher::node::Node;
 use rand::Rng;
-use system_tests::cancels::{self, Tally};
+use system_tests::cancels::{self, Stats};
 use system_tests::load::{self, Memory, Verdict};
 
 /// The ledger is emptied (and that is verified too) beyond this many lines.
@@ -19,7 +19,7 @@ const LEDGER_LIMIT: usize = 20_000;
 /// kill -9 rounds under a bank and a counter load.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// PhantomDB's binary; without it PostgreSQL 15 is put through the same (to try the rig itself).
+    /// PhantomDB's binary; without it PostgreSQL 15 is put through the same (to validate the harness itself).
     #[arg(long)]
     binary: Option<PathBuf>,
     /// Rounds.
@@ -34,13 +34,13 @@ pub(crate) struct Options {
     /// See `--min-ms`.
     #[arg(long, default_value_t = 2000)]
     max_ms: u64,
-    /// The longest that a restart may take, from the start of the process to the first answer.
+    /// The maximum duration of a restart, from the start of the process to the first response.
     #[arg(long, default_value_t = 10_000)]
     restart_limit_ms: u64,
-    /// Commits that are cancelled at random moments; 0: none.
+    /// Commits that are cancelled at random times; 0: none.
     #[arg(long, default_value_t = 2000)]
     cancels: usize,
-    /// Seed of those moments, and of what a power cut loses behind them.
+    /// Seed of those times, and of what a power cut loses behind them.
     #[arg(long)]
     seed: Option<u64>,
     /// Where the data directory is made; it stays there if a round fails.
@@ -50,33 +50,33 @@ pub(crate) struct Options {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn main(options: Options) -> ExitCode {
-    let place = match tempfile::Builder::new().prefix("phantomdb-crash-").tempdir_in(&options.work_dir) {
-        Ok(place) => place,
+    let dir = match tempfile::Builder::new().prefix("phantomdb-crash-").tempdir_in(&options.work_dir) {
+        Ok(dir) => dir,
         Err(error) => {
             eprintln!("crash-loop: {}: {error}", options.work_dir.display());
             return ExitCode::FAILURE;
         }
     };
-    match run(&options, place.path()).and_then(|()| run_cancels(&options, place.path())) {
+    match run(&options, dir.path()).and_then(|()| run_cancels(&options, dir.path())) {
         Ok(()) => {
             println!("crash-loop: passed");
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("crash-loop: FAILED: {error}\nthe data is in {}", place.keep().display());
+            eprintln!("crash-loop: FAILED: {error}\nthe data is in {}", dir.keep().display());
             ExitCode::FAILURE
         }
     }
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn run(options: &Options, place: &Path) -> Result<(), String> {
+fn run(options: &Options, dir: &Path) -> Result<(), String> {
     if options.rounds == 0 {
         return Ok(());
     }
-    let node = Node::new(options.binary.as_deref(), place).map_err(|error| error.to_string())?;
+    let node = Node::new(options.binary.as_deref(), dir).map_err(|error| error.to_string())?;
     let mut memory = Memory::new(options.workers);
-    let mut sum = load::Tally::default();
+    let mut sum = load::Stats::default();
     let (mut kept, mut prepared, mut slowest) = (0, 0, Duration::ZERO);
     let began = Instant::now();
     for round in 1..=options.rounds {
@@ -97,10 +97,10 @@ fn run(options: &Options, place: &Path) -> Result<(), String> {
         }
         let verdict = check(&server, &mut memory, round)?;
         (kept, prepared) = (kept + verdict.open_kept, prepared + verdict.prepared);
-        let tally = loaded_until_killed(options, &mut server, &mut memory)?;
-        sum.acknowledged += tally.acknowledged;
-        sum.retried += tally.retried;
-        sum.open += tally.open;
+        let stats = loaded_until_killed(options, &mut server, &mut memory)?;
+        sum.acknowledged += stats.acknowledged;
+        sum.retried += stats.retried;
+        sum.open += stats.open;
         if round % 10 == 0 || round == options.rounds {
             println!("round {round}: {} commits acknowledged, slowest restart {slowest:?}", sum.acknowledged);
         }
@@ -127,16 +127,16 @@ fn run(options: &Options, place: &Path) -> Result<(), String> {
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn run_cancels(options: &Options, place: &Path) -> Result<(), String> {
+fn run_cancels(options: &Options, dir: &Path) -> Result<(), String> {
     if options.cancels == 0 {
         return Ok(());
     }
     let seed = options.seed.unwrap_or_else(|| rand::rng().random());
-    let place = place.join("cancels");
-    std::fs::create_dir(&place).map_err(|error| format!("{}: {error}", place.display()))?;
+    let dir = dir.join("cancels");
+    std::fs::create_dir(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     let began = Instant::now();
-    let run = cancels::run(options.binary.as_deref(), &place, options.cancels, seed);
-    let Tally { commits, cancelled, happened } = run.map_err(|error| format!("seed {seed}: {error}"))?;
+    let run = cancels::run(options.binary.as_deref(), &dir, options.cancels, seed);
+    let Stats { commits, cancelled, happened } = run.map_err(|error| format!("seed {seed}: {error}"))?;
     println!(
         "{commits} commits to be cancelled (seed {seed}): {cancelled} were, of which {happened} had happened, {:.0} s",
         began.elapsed().as_secs_f64()
@@ -161,7 +161,7 @@ fn loaded_until_killed(
     options: &Options,
     server: &mut Server,
     memory: &mut Memory,
-) -> Result<load::Tally, String> {
+) -> Result<load::Stats, String> {
     let stop = AtomicBool::new(false);
     let target = server.target.clone();
     let time = Duration::from_millis(rand::rng().random_range(options.min_ms..=options.max_ms));

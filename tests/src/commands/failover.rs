@@ -1,5 +1,5 @@
-//! `system-tests failover`: strikes the nodes of a cluster under a bank's load, tells how long writes paused, and checks that no
-//! acknowledged commit is lost. See tests/README.md.
+//! `system-tests failover`: strikes the nodes of a cluster under a bank's load, reports how long writes paused, and checks that
+//! no acknowledged commit is lost. See tests/README.md.
 
 use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -39,7 +39,7 @@ pub(crate) struct Options {
     /// Connections, spread over the nodes.
     #[arg(long, default_value = "12")]
     clients: NonZeroUsize,
-    /// The share of all processors that nodes and clients are to use together.
+    /// The share of all CPUs that nodes and clients are to use together.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u8).range(1..=100))]
     cpu_percent: u8,
     /// Transfers a second instead.
@@ -56,7 +56,7 @@ pub(crate) struct Options {
 pub(crate) fn main(options: Options) -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     for fault in &options.faults {
-        if let Err(error) = in_own_place(&options, *fault) {
+        if let Err(error) = in_temp_dir(&options, *fault) {
             eprintln!("failover: {fault:?}: FAILED: {error}");
             code = ExitCode::FAILURE;
         }
@@ -65,11 +65,11 @@ pub(crate) fn main(options: Options) -> ExitCode {
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn in_own_place(options: &Options, fault: Fault) -> Result<(), String> {
-    let place = launcher::place("failover", &options.work_dir)?;
-    let report = match run(options, fault, place.path()) {
+fn in_temp_dir(options: &Options, fault: Fault) -> Result<(), String> {
+    let dir = launcher::temp_dir("failover", &options.work_dir)?;
+    let report = match run(options, fault, dir.path()) {
         Ok(report) => report,
-        Err(error) => return Err(format!("{error}\ndata and logs are in {}", place.keep().display())),
+        Err(error) => return Err(format!("{error}\ndata and logs are in {}", dir.keep().display())),
     };
     println!("{}", describe(fault, &report));
     let warnings = warnings(fault, &report);
@@ -77,12 +77,12 @@ fn in_own_place(options: &Options, fault: Fault) -> Result<(), String> {
         println!("  WARNING, {times} times: {warning}");
     }
     if !warnings.is_empty() {
-        println!("  data and logs are in {}", place.keep().display());
+        println!("  data and logs are in {}", dir.keep().display());
     }
     Ok(())
 }
 
-fn run(options: &Options, fault: Fault, place: &Path) -> Result<Report, String> {
+fn run(options: &Options, fault: Fault, dir: &Path) -> Result<Report, String> {
     let share = Pace::CpuShare(f64::from(options.cpu_percent) / 100.0);
     let plan = Plan {
         fault,
@@ -95,7 +95,7 @@ fn run(options: &Options, fault: Fault, place: &Path) -> Result<Report, String> 
             options.hang_seconds
         }),
     };
-    failover::run(&cluster::model(&options.binary, place, &options.start_args)?, &plan)
+    failover::run(&cluster::model(&options.binary, dir, &options.start_args)?, &plan)
 }
 
 fn describe(fault: Fault, report: &Report) -> String {

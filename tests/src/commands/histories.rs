@@ -12,14 +12,14 @@ use launcher::network::Network;
 use launcher::node::Node;
 use launcher::wire::Target;
 use system_tests::failover::times::summary;
-use system_tests::histories::judge::{add_finals, judge};
-use system_tests::histories::partition::{Shape, Sight};
+use system_tests::histories::check::{add_finals, check};
+use system_tests::histories::partition::{Observation, Shape};
 use system_tests::histories::site::{Fault, Site};
-use system_tests::histories::{Level, Plan, Round, Workload, lists, plant};
+use system_tests::histories::{Level, Plan, Round, Workload, inject, lists};
 
-/// The least share of transactions that must commit: with fewer a history proves little.
-const LEAST_COMMITTED: f64 = 0.3;
-/// Transactions that are kept in memory and judged at once.
+/// The minimum share of transactions that must commit: with fewer a history proves little.
+const MIN_COMMITTED: f64 = 0.3;
+/// Transactions that are kept in memory and checked at once.
 const ROUND: u64 = 25_000;
 /// Anomalies that are shown of one run.
 const SHOWN: usize = 5;
@@ -30,7 +30,7 @@ pub(crate) struct Options {
     /// A server that runs already, as postgres://user@host:port/database. It cannot be killed.
     #[arg(long)]
     url: Option<Target>,
-    /// Otherwise PhantomDB's binary; without it PostgreSQL 15 is put through the same (to try the rig itself).
+    /// Otherwise PhantomDB's binary; without it PostgreSQL 15 is put through the same (to validate the harness itself).
     #[arg(long, conflicts_with = "url")]
     binary: Option<PathBuf>,
     /// A cluster of so many nodes, whose sessions go through all of them.
@@ -52,7 +52,7 @@ pub(crate) struct Options {
     /// Some workloads, e.g. `lists,bank`; without it all.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<Workload>,
-    /// Transactions of each workload at each level (those that change definitions run a tenth).
+    /// Transactions of each workload at each level (those with DDL run a tenth).
     #[arg(long, default_value_t = 1000)]
     transactions: u64,
     /// How often the server is killed in each workload at each level.
@@ -61,8 +61,8 @@ pub(crate) struct Options {
     /// Connections.
     #[arg(long, default_value_t = 12)]
     sessions: usize,
-    /// Also puts known anomalies into a recorded history, and checks weaker levels for what stronger ones promise:
-    /// both have to be found. The second is up to the timing of the server, so a short run may fail by chance.
+    /// Also puts known anomalies into a recorded history, and checks weaker levels for what stronger ones guarantee: both have
+    /// to be found. The second is up to the timing of the server, so a short run may fail by chance.
     #[arg(long)]
     negative_control: bool,
     /// Makes the same choices again; the server's timing stays its own.
@@ -75,21 +75,21 @@ pub(crate) struct Options {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn main(options: Options) -> ExitCode {
-    let place = match tempfile::Builder::new().prefix("phantomdb-histories-").tempdir_in(&options.work_dir) {
-        Ok(place) => place,
+    let dir = match tempfile::Builder::new().prefix("phantomdb-histories-").tempdir_in(&options.work_dir) {
+        Ok(dir) => dir,
         Err(error) => {
             eprintln!("histories: {}: {error}", options.work_dir.display());
             return ExitCode::FAILURE;
         }
     };
-    match run(&options, place.path()) {
+    match run(&options, dir.path()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => {
-            println!("the data is in {}", place.keep().display());
+            println!("the data is in {}", dir.keep().display());
             ExitCode::FAILURE
         }
         Err(error) => {
-            eprintln!("histories: {error}\nthe data is in {}", place.keep().display());
+            eprintln!("histories: {error}\nthe data is in {}", dir.keep().display());
             ExitCode::FAILURE
         }
     }
@@ -97,12 +97,12 @@ pub(crate) fn main(options: Options) -> ExitCode {
 
 /// Whether all is well.
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn run(options: &Options, place: &Path) -> Result<bool, String> {
-    let site = site(options, place)?;
+fn run(options: &Options, dir: &Path) -> Result<bool, String> {
+    let site = site(options, dir)?;
     let seed = options.seed.unwrap_or_else(rand::random);
     println!("histories: seed {seed}");
     let mut passed = true;
-    let mut tell = |answer: Result<String, String>| match answer {
+    let mut report = |result: Result<String, String>| match result {
         Ok(line) => println!("ok    {line}"),
         Err(line) => {
             passed = false;
@@ -111,35 +111,35 @@ fn run(options: &Options, place: &Path) -> Result<bool, String> {
     };
     for level in chosen(&options.levels) {
         for workload in chosen(&options.workloads) {
-            tell(measure(options, &site, level, workload, seed));
+            report(measure(options, &site, level, workload, seed));
         }
     }
-    describe_cuts(&site.cuts()).into_iter().for_each(|line| tell(Ok(line)));
+    describe_cuts(&site.cuts()).into_iter().for_each(|line| report(Ok(line)));
     if follower_share(options) > 0.0 {
-        tell(match site.follower_reads()? {
+        report(match site.follower_reads()? {
             0 => Err("no statement ran on a follower: this run proves nothing of their reads".into()),
             reads => Ok(format!("{reads} statements ran on followers")),
         });
     }
     if options.negative_control {
-        for (level, promise) in
+        for (level, guarantee) in
             [(Level::ReadCommitted, Level::RepeatableRead), (Level::RepeatableRead, Level::Serializable)]
         {
-            tell(weaker(options, &site, level, promise, seed));
+            report(weaker(options, &site, level, guarantee, seed));
         }
-        tell(planted(options, &site, seed));
+        report(injected(options, &site, seed));
     }
     Ok(passed)
 }
 
-fn site(options: &Options, place: &Path) -> Result<Site, LaunchError> {
+fn site(options: &Options, dir: &Path) -> Result<Site, LaunchError> {
     match (&options.url, &options.binary, options.nodes.map(usize::from)) {
         (Some(url), ..) => Ok(Site::at(url.clone())),
         (None, Some(binary), Some(nodes)) => {
             let network = (!options.partitions.is_empty()).then(|| Network::enter(nodes)).transpose()?;
-            Site::found(Cluster::new(&cluster::model(binary, place, &options.start_args)?, nodes, network)?)
+            Site::bootstrap(Cluster::new(&cluster::model(binary, dir, &options.start_args)?, nodes, network)?)
         }
-        (None, binary, _) => Site::start(Node::new(binary.as_deref(), place)?),
+        (None, binary, _) => Site::start(Node::new(binary.as_deref(), dir)?),
     }
 }
 
@@ -148,16 +148,17 @@ fn follower_share(options: &Options) -> f64 {
 }
 
 /// A line for each shape of cut that was made.
-fn describe_cuts(cuts: &[Sight]) -> Vec<String> {
+fn describe_cuts(cuts: &[Observation]) -> Vec<String> {
     let describe = |shape: &Shape| {
-        let cuts: Vec<&Sight> = cuts.iter().filter(|sight| sight.shape == *shape).collect();
-        let served = summary(cuts.iter().map(|sight| sight.served));
+        let cuts: Vec<&Observation> = cuts.iter().filter(|observation| observation.shape == *shape).collect();
+        let served = summary(cuts.iter().map(|observation| observation.served));
         let mut line = format!("{} {shape:?} cuts: the majority served after {served}", cuts.len());
-        let (open, new): (Vec<_>, Vec<_>) = cuts.iter().filter_map(|sight| sight.refused).unzip();
+        let (open, new): (Vec<_>, Vec<_>) =
+            cuts.iter().filter_map(|observation| observation.rejected).unzip();
         if !open.is_empty() {
             let (open, new) = (summary(open), summary(new));
             line += &format!(
-                "\n      the minority refused an open session after {open}; a new client after {new}"
+                "\n      the minority rejected an open session after {open}; a new client after {new}"
             );
         }
         (!cuts.is_empty()).then_some(line)
@@ -210,7 +211,7 @@ fn measure(
         began.elapsed().as_secs_f64(),
     );
     let share = sum.committed as f64 / (sum.committed + sum.aborted + sum.open).max(1) as f64;
-    if share < LEAST_COMMITTED {
+    if share < MIN_COMMITTED {
         return Err(format!("{line}\n  too few transactions committed: this run proves nothing"));
     }
     if sum.anomalies.is_empty() {
@@ -219,23 +220,29 @@ fn measure(
     Err(format!("{line}\n  {}", sum.anomalies[..sum.anomalies.len().min(SHOWN)].join("\n  ")))
 }
 
-/// A history of one level, judged by what a stronger one promises: the load must be able to show the difference.
-fn weaker(options: &Options, site: &Site, level: Level, promise: Level, seed: u64) -> Result<String, String> {
+/// A history of one level, checked by what a stronger one guarantees: the load must be able to show the difference.
+fn weaker(
+    options: &Options,
+    site: &Site,
+    level: Level,
+    guarantee: Level,
+    seed: u64,
+) -> Result<String, String> {
     let history = recorded(options, site, level, seed)?;
-    let found = judge(&history, adya::Workload::ListAppend, promise);
-    let line = format!("{} checked for {}: {} kinds of anomalies", level.sql(), promise.sql(), found.len());
+    let found = check(&history, adya::Workload::ListAppend, guarantee);
+    let line = format!("{} checked for {}: {} kinds of anomalies", level.sql(), guarantee.sql(), found.len());
     if found.is_empty() { Err(format!("{line}, where some have to be found")) } else { Ok(line) }
 }
 
 /// Known anomalies in the middle of a clean history.
-fn planted(options: &Options, site: &Site, seed: u64) -> Result<String, String> {
+fn injected(options: &Options, site: &Site, seed: u64) -> Result<String, String> {
     let history = recorded(options, site, Level::Serializable, seed)?;
     let mut found = 0;
     for level in chosen::<Level>(&[]) {
-        found += plant::prove(&history, adya::Workload::ListAppend, level)?;
+        found += inject::prove(&history, adya::Workload::ListAppend, level)?;
     }
     Ok(format!(
-        "{found} anomalies planted among {} transactions: each found where it is forbidden",
+        "{found} anomalies injected among {} transactions: each found where it is forbidden",
         history.len()
     ))
 }
@@ -245,7 +252,7 @@ fn recorded(
     site: &Site,
     level: Level,
     seed: u64,
-) -> Result<system_tests::histories::judge::Transactions, String> {
+) -> Result<system_tests::histories::check::Transactions, String> {
     let transactions = options.transactions.min(ROUND);
     let plan = Plan {
         level,

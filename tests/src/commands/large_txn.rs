@@ -13,13 +13,13 @@ use launcher::wire::{Target, Wire, WireError, frontend};
 
 /// Rows of one CopyData message.
 const COPY_CHUNK: u64 = 1000;
-/// The longest that one statement may take.
-const PATIENCE: Duration = Duration::from_secs(1800);
+/// Timeout of one statement.
+const TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// Large transactions: commit, rollback, kill -9.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// PhantomDB's binary; without it PostgreSQL 15 (to try the rig itself).
+    /// PhantomDB's binary; without it PostgreSQL 15 (to validate the harness itself).
     #[arg(long)]
     binary: Option<PathBuf>,
     /// Rows of the UPDATE.
@@ -55,9 +55,9 @@ enum Ending {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let place = tempfile::Builder::new().prefix("phantomdb-large-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    let mut node = Node::new(options.binary.as_deref(), place.path()).map_err(|error| error.to_string())?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-large-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let mut node = Node::new(options.binary.as_deref(), dir.path()).map_err(|error| error.to_string())?;
     if let Node::Phantomdb(node) = &mut node {
         node.arguments = vec!["--memory".into(), options.memory.clone()];
     }
@@ -108,11 +108,11 @@ struct State {
 fn state(target: &Target) -> Result<State, String> {
     let number = |sql: &str| -> Result<u64, String> {
         let text = || -> Result<String, WireError> {
-            let answers = Wire::connect(target, PATIENCE)?.simple(sql)?;
-            Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
+            let results = Wire::connect(target, TIMEOUT)?.simple(sql)?;
+            Ok(results.first().and_then(|result| result.single()).unwrap_or_default().to_owned())
         };
         let text = text().map_err(|error| format!("{sql}: {error}"))?;
-        text.parse().map_err(|_| format!("{sql}: answered {text:?}"))
+        text.parse().map_err(|_| format!("{sql}: returned {text:?}"))
     };
     Ok(State {
         updated_rows: number("SELECT count(*) FROM large_update")?,
@@ -132,7 +132,7 @@ fn after(options: &Options, kind: Kind, before: State) -> State {
 
 fn fill(target: &Target, options: &Options) -> Result<(), String> {
     let run = || -> Result<(), WireError> {
-        let mut wire = Wire::connect(target, PATIENCE)?;
+        let mut wire = Wire::connect(target, TIMEOUT)?;
         wire.simple("CREATE TABLE large_update (id bigint PRIMARY KEY, v bigint NOT NULL, filler text)")?;
         wire.simple("CREATE TABLE large_insert (id bigint PRIMARY KEY, filler text)")?;
         copy(
@@ -174,7 +174,7 @@ fn copy(
         return Ok(());
     }
     wire.send(&frontend::copy_done())?;
-    wire.answers().map(|_| ())
+    wire.results().map(|_| ())
 }
 
 fn attempt(target: &Target, options: &Options, kind: Kind, ending: Ending) -> Result<Wire, String> {
@@ -192,7 +192,7 @@ fn attempt(target: &Target, options: &Options, kind: Kind, ending: Ending) -> Re
         wire.simple(if ending == Ending::Rollback { "ROLLBACK" } else { "COMMIT" })?;
         Ok(())
     };
-    let mut wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
+    let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
     run(&mut wire).map_err(|error| format!("{kind:?} {ending:?}: {error}"))?;
     Ok(wire)
 }
@@ -201,7 +201,7 @@ fn insert_select(rows: u64) -> String {
     format!("INSERT INTO large_insert SELECT g, 'selected' FROM generate_series(0, {}) g", rows - 1)
 }
 
-/// Sends the statement and gives it some time; the answer is not awaited, the kill comes next.
+/// Sends the statement and gives it some time; the response is not awaited, the kill comes next.
 fn begin_only(wire: &mut Wire, options: &Options, kind: Kind) -> Result<(), WireError> {
     let rows = options.insert_rows;
     match kind {

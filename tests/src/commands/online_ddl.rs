@@ -1,11 +1,10 @@
 //! `system-tests online-ddl`: indexes are built on a table that is being written, a column gets another type, and nobody notices.
 //!
-//! Writers update, insert and delete single rows all the time; any error of theirs fails the run. Beside them an index
-//! is built, then a unique one, a column changes its type, and the builder of an index and of such a change are
-//! killed with the whole server in the middle and have to go on by themselves. Whether an index has what the table has is
-//! asked in REPEATABLE READ transactions, while the writers go on: the same rows are read by the index and by a scan. That
-//! no change of a row gets lost is seen by a sum: it grows by one with every update. The writers' latencies are printed,
-//! without a limit.
+//! Writers update, insert and delete single rows all the time; any error of theirs fails the run. Beside them an index is
+//! built, then a unique one, a column changes its type, and the builder of an index and of such a change are killed with the
+//! whole server in the middle and have to go on by themselves. Whether an index has what the table has is checked in REPEATABLE
+//! READ transactions, while the writers go on: the same rows are read by the index and by a scan. That no change of a row gets
+//! lost is seen by a sum: it grows by one with every update. The writers' latencies are printed, without a limit.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -18,8 +17,8 @@ use launcher::postgres::Postgres;
 use launcher::wire::{Target, Wire, WireError};
 use rand::Rng;
 
-/// The longest that one statement may take.
-const PATIENCE: Duration = Duration::from_secs(1800);
+/// Timeout of one statement.
+const TIMEOUT: Duration = Duration::from_secs(1800);
 /// Values of the indexed column.
 const KEYS: u64 = 100_000;
 /// Values that a comparison of index and table reads.
@@ -56,18 +55,18 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let place = tempfile::Builder::new().prefix("phantomdb-online-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-online-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
     let Some(binary) = &options.binary else {
-        let server = postgres(place.path())?;
+        let server = postgres(dir.path())?;
         fill(&server.target, options)?;
         return beside_writers(&server.target, options);
     };
-    let node = Phantomdb::new(binary, &place.path().join("data"));
+    let node = Phantomdb::new(binary, &dir.path().join("data"));
     let mut server = ready(node.start())?;
     fill(&server.target, options)?;
     beside_writers(&server.target, options)?;
-    ask(&server.target, "DROP INDEX item_k")?;
+    run_query(&server.target, "DROP INDEX item_k")?;
     let (index, column) = ("CREATE INDEX item_k ON item (k)", "ALTER TABLE item ALTER v TYPE bigint");
     for work in [index, column] {
         let before = kill_in_the_middle(&mut server, options, work)?;
@@ -76,7 +75,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     }
     let types = "SELECT string_agg(format_type(atttypid, atttypmod), ' ' ORDER BY attnum) FROM pg_attribute \
                  WHERE attrelid = 'item'::regclass AND attnum > 0";
-    match &*ask(&server.target, types)? {
+    match &*run_query(&server.target, types)? {
         "bigint integer bigint bigint" => Ok(()),
         other => Err(format!("the table's columns have the types {other}")),
     }
@@ -88,27 +87,28 @@ fn ready(started: Result<Server, launcher::LaunchError>) -> Result<Server, Strin
     Ok(server)
 }
 
-fn postgres(place: &Path) -> Result<Server, String> {
+fn postgres(dir: &Path) -> Result<Server, String> {
     use std::os::unix::fs::PermissionsExt;
-    std::fs::set_permissions(place, std::fs::Permissions::from_mode(0o755))
+    std::fs::set_permissions(dir, std::fs::Permissions::from_mode(0o755))
         .map_err(|error| error.to_string())?;
-    let programs = Postgres::find().ok_or("give --binary, or install PostgreSQL 15 to try the rig on it")?;
-    let postgres = Postgres::new(&programs, &place.join("data"));
+    let programs =
+        Postgres::find().ok_or("give --binary, or install PostgreSQL 15 to validate the harness on it")?;
+    let postgres = Postgres::new(&programs, &dir.join("data"));
     postgres.init().map_err(|error| error.to_string())?;
     ready(postgres.start())
 }
 
-/// Runs a statement; the first value of its answer.
-fn ask(target: &Target, sql: &str) -> Result<String, String> {
-    let answer = || -> Result<String, WireError> {
-        let answers = Wire::connect(target, PATIENCE)?.simple(sql)?;
-        Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
+/// Runs a statement; the first value of its result.
+fn run_query(target: &Target, sql: &str) -> Result<String, String> {
+    let result = || -> Result<String, WireError> {
+        let results = Wire::connect(target, TIMEOUT)?.simple(sql)?;
+        Ok(results.first().and_then(|result| result.single()).unwrap_or_default().to_owned())
     };
-    answer().map_err(|error| format!("{sql}: {error}"))
+    result().map_err(|error| format!("{sql}: {error}"))
 }
 
 fn fill(target: &Target, options: &Options) -> Result<(), String> {
-    ask(
+    run_query(
         target,
         "CREATE TABLE item (id bigint PRIMARY KEY, k int NOT NULL, code bigint NOT NULL, v int NOT NULL)",
     )?;
@@ -116,8 +116,8 @@ fn fill(target: &Target, options: &Options) -> Result<(), String> {
     let insert = format!(
         "INSERT INTO item SELECT g, g * 7919 % {KEYS}, g, 0 FROM generate_series(1, {rows}::bigint) g"
     );
-    ask(target, &insert)?;
-    ask(target, "ANALYZE item").map(drop)
+    run_query(target, &insert)?;
+    run_query(target, "ANALYZE item").map(drop)
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
@@ -135,19 +135,19 @@ fn beside_writers(target: &Target, options: &Options) -> Result<(), String> {
         ("ALTER COLUMN TYPE", "ALTER TABLE item ALTER v TYPE numeric(12,2)"),
     ] {
         let began = Instant::now();
-        let (latencies, ()) = under_load(target, options, || ask(target, sql).map(drop))?;
+        let (latencies, ()) = under_load(target, options, || run_query(target, sql).map(drop))?;
         println!("{what:<22} {latencies}, {:.1} s", began.elapsed().as_secs_f64());
         check_sum(target, options)?;
     }
     let (_, compared) = under_load(target, options, || compare(target, options.snapshots))?;
     println!("{compared} rows are the same by index and by scan in {} snapshots", options.snapshots);
-    refuse_duplicates(target)
+    reject_duplicates(target)
 }
 
 /// Every update of a writer is in the table once.
 fn check_sum(target: &Target, options: &Options) -> Result<(), String> {
     let (found, expected) =
-        (ask(target, "SELECT sum(v)::bigint FROM item")?, options.sum.load(Ordering::Relaxed));
+        (run_query(target, "SELECT sum(v)::bigint FROM item")?, options.sum.load(Ordering::Relaxed));
     if found == expected.to_string() {
         return Ok(());
     }
@@ -155,24 +155,24 @@ fn check_sum(target: &Target, options: &Options) -> Result<(), String> {
 }
 
 /// A unique index over a column that is not leaves nothing behind.
-fn refuse_duplicates(target: &Target) -> Result<(), String> {
-    let mut wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
-    let refused = wire.simple("CREATE UNIQUE INDEX CONCURRENTLY item_twice ON item (k)");
-    match refused.as_ref().map_err(|error| error.sqlstate()) {
+fn reject_duplicates(target: &Target) -> Result<(), String> {
+    let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
+    let rejected = wire.simple("CREATE UNIQUE INDEX CONCURRENTLY item_twice ON item (k)");
+    match rejected.as_ref().map_err(|error| error.sqlstate()) {
         Err(Some("23505")) => {}
-        _ => return Err(format!("a unique index over equal values: {refused:?}")),
+        _ => return Err(format!("a unique index over equal values: {rejected:?}")),
     }
     // PostgreSQL leaves an invalid one.
-    ask(target, "DROP INDEX IF EXISTS item_twice").map(drop)
+    run_query(target, "DROP INDEX IF EXISTS item_twice").map(drop)
 }
 
 /// Kills the server while it does a job; how many rows were done by then.
 fn kill_in_the_middle(server: &mut Server, options: &Options, work: &str) -> Result<u64, String> {
     let target = server.target.clone();
     std::thread::scope(|scope| {
-        let builder = scope.spawn(|| ask(&target, work));
+        let builder = scope.spawn(|| run_query(&target, work));
         let done = loop {
-            let done = ask(&target, "SELECT max(tuples_done) FROM pg_jobs")?.parse().unwrap_or(0);
+            let done = run_query(&target, "SELECT max(tuples_done) FROM pg_jobs")?.parse().unwrap_or(0);
             if done > options.rows / 3 {
                 break done;
             }
@@ -194,7 +194,7 @@ fn goes_on(target: &Target, options: &Options, before: u64) -> Result<(), String
     let began = Instant::now();
     let (latencies, ()) = under_load(target, options, || {
         loop {
-            let job = ask(target, "SELECT coalesce(error, tuples_done::text) FROM pg_jobs")?;
+            let job = run_query(target, "SELECT coalesce(error, tuples_done::text) FROM pg_jobs")?;
             match job.parse::<u64>() {
                 _ if job.is_empty() => return Ok(()),
                 Ok(done) if done >= before => {}
@@ -204,7 +204,7 @@ fn goes_on(target: &Target, options: &Options, before: u64) -> Result<(), String
         }
     })?;
     println!("killed at {before} rows, went on: {latencies}, {:.1} s", began.elapsed().as_secs_f64());
-    let valid = ask(target, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'item_k'::regclass")?;
+    let valid = run_query(target, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'item_k'::regclass")?;
     if valid != "t" {
         return Err("the job has ended and the index is not valid".to_owned());
     }
@@ -216,10 +216,10 @@ fn goes_on(target: &Target, options: &Options, before: u64) -> Result<(), String
 
 /// Reads some keys by index and by scan, each pair in one snapshot; the number of rows.
 fn compare(target: &Target, snapshots: u32) -> Result<u64, String> {
-    let mut wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
+    let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
     let mut run = |sql: &str| -> Result<String, String> {
-        let answers = wire.simple(sql).map_err(|error| format!("{sql}: {error}"))?;
-        let rows = answers.iter().flat_map(|answer| &answer.rows);
+        let results = wire.simple(sql).map_err(|error| format!("{sql}: {error}"))?;
+        let rows = results.iter().flat_map(|result| &result.rows);
         let texts =
             rows.map(|row| row.iter().map(|v| v.as_deref().unwrap_or("null")).collect::<Vec<_>>().join(" "));
         Ok(texts.collect::<Vec<_>>().join("\n"))
@@ -266,12 +266,12 @@ impl std::fmt::Display for Latencies {
             let at = (self.0.len() as f64 * share) as usize;
             self.0.get(at).or(self.0.last()).map_or(0.0, |latency| latency.as_secs_f64() * 1000.0)
         };
-        let (count, half, most, all) = (self.0.len(), at(0.5), at(0.99), at(1.0));
-        write!(f, "{count} writes, median {half:.2} ms, p99 {most:.2} ms, slowest {all:.1} ms")
+        let (count, half, max, all) = (self.0.len(), at(0.5), at(0.99), at(1.0));
+        write!(f, "{count} writes, median {half:.2} ms, p99 {max:.2} ms, slowest {all:.1} ms")
     }
 }
 
-/// Does something while writers write; their latencies and its answer.
+/// Does something while writers write; their latencies and its result.
 fn under_load<T>(
     target: &Target,
     options: &Options,
@@ -298,10 +298,10 @@ fn under_load<T>(
     })
 }
 
-/// Writes single rows until it is told to stop; the latencies, and by how much the sum of `v` has grown. Codes stay
-/// unique: a row's is its id or the negative of that.
+/// Writes single rows until it is stopped; the latencies, and by how much the sum of `v` has grown. Codes stay unique: a row's
+/// is its id or the negative of that.
 fn write(target: &Target, rows: u64, number: u64, stop: &AtomicBool) -> Result<(Vec<Duration>, i64), String> {
-    let mut wire = Wire::connect(target, PATIENCE).map_err(|error| error.to_string())?;
+    let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
     let mut random = rand::rng();
     // Behind those of writers before this one.
     let mut next = OWN_IDS * (number + 1) + (random.random::<u64>() >> 25);
@@ -322,11 +322,11 @@ fn write(target: &Target, rows: u64, number: u64, stop: &AtomicBool) -> Result<(
             },
         };
         let began = Instant::now();
-        let answers = wire.simple(&sql).map_err(|error| format!("{sql}: {error}"))?;
+        let results = wire.simple(&sql).map_err(|error| format!("{sql}: {error}"))?;
         latencies.push(began.elapsed());
-        let deleted = answers.first().and_then(|answer| answer.single()).map_or(Ok(0), str::parse::<i64>);
+        let deleted = results.first().and_then(|result| result.single()).map_or(Ok(0), str::parse::<i64>);
         sum -= deleted.map_err(|error| format!("{sql}: {error}"))?;
-        sum += i64::from(sql.contains("v + 1") && answers.first().is_some_and(|a| a.tag == "UPDATE 1"));
+        sum += i64::from(sql.contains("v + 1") && results.first().is_some_and(|a| a.tag == "UPDATE 1"));
     }
     Ok((latencies, sum))
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use launcher::phantomdb::Phantomdb;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use system_tests::load::{self, Memory};
-use system_tests::powercut::{Rig, Syncs};
+use system_tests::powercut::{Harness, Syncs};
 
 /// Cuts after which the negative control must have failed.
 const CONTROL_CUTS: u32 = 10;
@@ -37,7 +37,7 @@ pub(crate) struct Options {
     /// Seed of what is lost at each cut. (The load itself is not replayed: it runs in real threads.)
     #[arg(long)]
     seed: Option<u64>,
-    /// Afterwards, the same with fsync and fdatasync that lie: this must lose commits, or the rig proves nothing.
+    /// Afterwards, the same with fsync and fdatasync that lie: this must lose commits, or the harness proves nothing.
     #[arg(long)]
     negative_control: bool,
     /// Where the data directory is made; it stays there if a cut fails.
@@ -50,7 +50,7 @@ pub(crate) fn main(options: Options) -> ExitCode {
     let seed = options.seed.unwrap_or_else(|| rand::rng().random());
     println!("powercut: seed {seed}");
     if let Err(error) =
-        in_own_place(&options, "honest", |place| cuts(&options, place, Syncs::Honest, options.cuts, seed))
+        in_temp_dir(&options, "honest", |dir| cuts(&options, dir, Syncs::Honest, options.cuts, seed))
     {
         eprintln!("powercut: FAILED: {error}");
         return ExitCode::FAILURE;
@@ -65,8 +65,7 @@ pub(crate) fn main(options: Options) -> ExitCode {
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn control_fails(options: &Options, seed: u64) -> bool {
-    let outcome =
-        in_own_place(options, "control", |place| cuts(options, place, Syncs::Lying, CONTROL_CUTS, seed));
+    let outcome = in_temp_dir(options, "control", |dir| cuts(options, dir, Syncs::Lying, CONTROL_CUTS, seed));
     match outcome {
         Ok(()) => false,
         Err(error) => {
@@ -79,25 +78,25 @@ fn control_fails(options: &Options, seed: u64) -> bool {
     }
 }
 
-fn in_own_place(
+fn in_temp_dir(
     options: &Options,
     name: &str,
     run: impl Fn(&Path) -> Result<(), String>,
 ) -> Result<(), String> {
-    let place =
+    let dir =
         tempfile::Builder::new().prefix(&format!("phantomdb-powercut-{name}-")).tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    run(place.path()).map_err(|error| match name {
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    run(dir.path()).map_err(|error| match name {
         "control" => error,
-        _ => format!("{error}\nthe data is in {}", place.keep().display()),
+        _ => format!("{error}\nthe data is in {}", dir.keep().display()),
     })
 }
 
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
-fn cuts(options: &Options, place: &Path, syncs: Syncs, count: u32, seed: u64) -> Result<(), String> {
-    let rig = Rig::new(place, "data")?;
-    let mut node = Phantomdb::new(&options.binary, &rig.directory);
-    node.environment = rig.environment(syncs, options.sync_us);
+fn cuts(options: &Options, dir: &Path, syncs: Syncs, count: u32, seed: u64) -> Result<(), String> {
+    let harness = Harness::new(dir, "data")?;
+    let mut node = Phantomdb::new(&options.binary, &harness.directory);
+    node.environment = harness.environment(syncs, options.sync_us);
     let mut memory = Memory::new(options.workers);
     let (mut acknowledged, mut open, mut writes, mut names, mut survived) =
         (0u64, 0u64, 0usize, 0usize, 0usize);
@@ -128,15 +127,15 @@ fn cuts(options: &Options, place: &Path, syncs: Syncs, count: u32, seed: u64) ->
         let stop = AtomicBool::new(false);
         let target = server.target.clone();
         let time = Duration::from_millis(rng.random_range(20..=options.max_ms.max(21)));
-        let tally = std::thread::scope(|scope| {
+        let stats = std::thread::scope(|scope| {
             let running = load::start(scope, &stop, &target, &mut memory);
             std::thread::sleep(time);
             server.kill();
             running.finish()
         })?;
-        acknowledged += tally.acknowledged;
-        open += tally.open;
-        let loss = rig.cut(&mut rng)?;
+        acknowledged += stats.acknowledged;
+        open += stats.open;
+        let loss = harness.cut(&mut rng)?;
         writes += loss.writes;
         names += loss.names;
         survived += loss.survived;

@@ -1,4 +1,4 @@
-//! `system-tests protocol-diff`: the same messages to two servers, the answers compared line by line.
+//! `system-tests protocol-diff`: the same messages to two servers, the responses compared line by line.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,16 +22,16 @@ pub(crate) struct Options {
     /// Cases.
     #[arg(long, default_value = "tests/protocol/cases")]
     cases: PathBuf,
-    /// Recorded answers of PostgreSQL 15; used unless `--postgres` is given.
+    /// Recorded responses of PostgreSQL 15; used unless `--postgres` is given.
     #[arg(long, default_value = "tests/protocol/expected")]
     expected: PathBuf,
     /// Accepted differences.
     #[arg(long, default_value = "tests/protocol/accepted.txt")]
     accepted: PathBuf,
-    /// Start a PostgreSQL 15 and compare with it instead of the recorded answers.
+    /// Start a PostgreSQL 15 and compare with it instead of the recorded responses.
     #[arg(long)]
     postgres: bool,
-    /// Start a PostgreSQL 15 and record its answers; no server is tested.
+    /// Start a PostgreSQL 15 and record its responses; no server is tested.
     #[arg(long)]
     record: bool,
 }
@@ -61,28 +61,29 @@ pub(crate) fn main(options: Options) -> ExitCode {
 #[expect(clippy::print_stdout, reason = "the report of a command line tool")]
 fn run(options: &Options) -> Result<bool, String> {
     let files = case_files(&options.cases)?;
-    let place = tempfile::Builder::new().prefix("phantomdb-protocol-").tempdir_in("/var/tmp");
-    let place = place.map_err(|error| error.to_string())?;
-    let judge = (options.postgres || options.record).then(|| start_postgres(place.path())).transpose()?;
+    let dir = tempfile::Builder::new().prefix("phantomdb-protocol-").tempdir_in("/var/tmp");
+    let dir = dir.map_err(|error| error.to_string())?;
+    let reference = (options.postgres || options.record).then(|| start_postgres(dir.path())).transpose()?;
     let accepted = read_accepted(&options.accepted)?;
     let (mut cases, mut different, mut excused) = (0, 0, BTreeMap::new());
     for (name, list) in &files {
         let recorded = options.expected.join(format!("{name}.txt"));
         if options.record {
-            let judge = judge.as_ref().ok_or("PostgreSQL was not started")?;
-            let text = transcripts(&judge.target, list).into_iter().map(|lines| lines.join("\n") + "\n\n");
+            let reference = reference.as_ref().ok_or("PostgreSQL was not started")?;
+            let text =
+                transcripts(&reference.target, list).into_iter().map(|lines| lines.join("\n") + "\n\n");
             fs::create_dir_all(&options.expected).map_err(|error| error.to_string())?;
             fs::write(&recorded, text.collect::<String>()).map_err(|error| error.to_string())?;
             continue;
         }
-        let expected = match &judge {
-            Some(judge) => transcripts(&judge.target, list),
+        let expected = match &reference {
+            Some(reference) => transcripts(&reference.target, list),
             None => read_transcripts(&recorded)?,
         };
         let actual = transcripts(&options.url, list);
         if expected.len() != actual.len() {
             return Err(format!(
-                "{}: {} answers recorded for {} cases",
+                "{}: {} responses recorded for {} cases",
                 recorded.display(),
                 expected.len(),
                 actual.len()
@@ -205,10 +206,10 @@ fn read_accepted(path: &Path) -> Result<Vec<Accepted>, String> {
     Ok(accepted)
 }
 
-fn start_postgres(place: &Path) -> Result<Server, String> {
-    postgres::open_to_others(place).map_err(|error| error.to_string())?;
+fn start_postgres(dir: &Path) -> Result<Server, String> {
+    postgres::open_to_others(dir).map_err(|error| error.to_string())?;
     let programs = Postgres::find().ok_or("PostgreSQL 15's server programs are not installed")?;
-    let postgres = Postgres::new(&programs, &place.join("data"));
+    let postgres = Postgres::new(&programs, &dir.join("data"));
     let start = || {
         postgres.init()?;
         let mut server = postgres.start()?;

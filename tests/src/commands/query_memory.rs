@@ -10,8 +10,8 @@ use clap::Args;
 use launcher::phantomdb::Phantomdb;
 use launcher::wire::{Target, Wire, WireError};
 
-/// The longest that one query may take.
-const PATIENCE: Duration = Duration::from_secs(1800);
+/// Timeout of one query.
+const TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// Each needs hundreds of megabytes at scale factor 1 if it keeps everything in memory.
 const QUERIES: [&str; 6] = [
@@ -62,9 +62,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         options.scale,
         &options.cache_dir,
     )?;
-    let place = tempfile::Builder::new().prefix("phantomdb-memory-").tempdir_in(&options.work_dir);
-    let place = place.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
-    let mut node = Phantomdb::new(&options.binary, &place.path().join("data"));
+    let dir = tempfile::Builder::new().prefix("phantomdb-memory-").tempdir_in(&options.work_dir);
+    let dir = dir.map_err(|error| format!("{}: {error}", options.work_dir.display()))?;
+    let mut node = Phantomdb::new(&options.binary, &dir.path().join("data"));
     node.arguments = vec!["--memory".into(), format!("{}MiB", options.memory_mib)];
     let start = || -> Result<_, String> {
         let mut server = node.start().map_err(|error| error.to_string())?;
@@ -81,17 +81,17 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut alone = vec![];
     for sql in QUERIES {
         let began = Instant::now();
-        let outcome = ask(&server.target, sql)?;
+        let outcome = run_query(&server.target, sql)?;
         println!("alone: {:.1} s, {}", began.elapsed().as_secs_f64(), shown(&outcome));
         alone.push(outcome);
     }
     let (outcomes, failed) = together(&server.target, options.sessions, &alone);
     let resident = peak_mib(server.pid());
-    let answered = outcomes.iter().filter(|outcome| **outcome != Outcome::OutOfMemory).count();
+    let completed = outcomes.iter().filter(|outcome| **outcome != Outcome::OutOfMemory).count();
     println!(
-        "{} sessions: {answered} answers, {} times out of memory, resident {resident} MiB at most",
+        "{} sessions: {completed} results, {} times out of memory, resident {resident} MiB at most",
         options.sessions,
-        outcomes.len() - answered
+        outcomes.len() - completed
     );
     if let Some(failed) = failed {
         return Err(failed);
@@ -100,7 +100,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if resident > limit {
         return Err(format!("{resident} MiB resident, the limit is {limit}"));
     }
-    match ask(&server.target, "select count(*) from nation")? {
+    match run_query(&server.target, "select count(*) from nation")? {
         Outcome::Rows(_) => Ok(()),
         Outcome::OutOfMemory => Err("the server has not given memory back".into()),
     }
@@ -116,7 +116,7 @@ fn together(target: &Target, sessions: usize, alone: &[Outcome]) -> (Vec<Outcome
             if stop.load(Ordering::Relaxed) {
                 break;
             }
-            let wrong = match ask(target, QUERIES[query]) {
+            let wrong = match run_query(target, QUERIES[query]) {
                 Ok(outcome) => {
                     let differs =
                         matches!((&outcome, &alone[query]), (Outcome::Rows(a), Outcome::Rows(b)) if a != b);
@@ -145,10 +145,10 @@ fn together(target: &Target, sessions: usize, alone: &[Outcome]) -> (Vec<Outcome
     })
 }
 
-fn ask(target: &Target, sql: &str) -> Result<Outcome, String> {
-    let run = || -> Result<_, WireError> { Wire::connect(target, PATIENCE)?.simple(sql) };
+fn run_query(target: &Target, sql: &str) -> Result<Outcome, String> {
+    let run = || -> Result<_, WireError> { Wire::connect(target, TIMEOUT)?.simple(sql) };
     match run() {
-        Ok(mut answers) => Ok(Outcome::Rows(answers.pop().unwrap_or_default().rows)),
+        Ok(mut results) => Ok(Outcome::Rows(results.pop().unwrap_or_default().rows)),
         Err(error) if error.sqlstate() == Some("53200") => Ok(Outcome::OutOfMemory),
         Err(error) => Err(format!("{sql}: {error}")),
     }

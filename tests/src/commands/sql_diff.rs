@@ -7,7 +7,7 @@ use bench::report::say;
 use clap::Args;
 use system_tests::differential::run;
 
-/// Compares the answers to generated statements with PostgreSQL 15's.
+/// Compares the results of generated statements with PostgreSQL 15's.
 #[derive(Args)]
 pub(crate) struct Options {
     #[command(flatten)]
@@ -24,9 +24,9 @@ pub(crate) fn main(options: Options) -> ExitCode {
     let Options { sizes, seed, work_dir } = options;
     let seed = seed.unwrap_or_else(rand::random);
     say(&format!("sql-diff --seed {seed}"));
-    match launcher::place("sql-diff", &work_dir)
+    match launcher::temp_dir("sql-diff", &work_dir)
         .map_err(|error| String::from(error).into())
-        .and_then(|place| run::run(&sizes, seed, place.path()))
+        .and_then(|dir| run::run(&sizes, seed, dir.path()))
     {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -8,8 +8,8 @@ use launcher::wire::{Target, Wire, WireError, frontend};
 use super::script::{Case, Step};
 use super::show;
 
-/// The longest wait for an expected message.
-const ANSWER: Duration = Duration::from_secs(10);
+/// Timeout for an expected message.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Silence after which `Quiet` ends.
 const SILENCE: Duration = Duration::from_millis(300);
 /// Time for a statement to be under way before it is cancelled.
@@ -19,14 +19,14 @@ const UNDER_WAY: Duration = Duration::from_millis(200);
 pub fn play(target: &Target, case: &Case) -> Result<Vec<String>, WireError> {
     let mut connections: HashMap<String, Wire> = HashMap::new();
     let mut current = "a".to_owned();
-    connections.insert(current.clone(), Wire::connect(target, ANSWER)?);
+    connections.insert(current.clone(), Wire::connect(target, RESPONSE_TIMEOUT)?);
     let mut transcript = vec![format!("== {}", case.name)];
     for (line, step) in &case.steps {
         transcript.push(format!("> {line}"));
         if let Step::On(name) = step {
             current.clone_from(name);
             if !connections.contains_key(name) {
-                connections.insert(name.clone(), Wire::connect(target, ANSWER)?);
+                connections.insert(name.clone(), Wire::connect(target, RESPONSE_TIMEOUT)?);
             }
             continue;
         }
@@ -46,13 +46,13 @@ pub fn play(target: &Target, case: &Case) -> Result<Vec<String>, WireError> {
 fn cancel(target: &Target, wire: &Wire) -> Result<(), WireError> {
     std::thread::sleep(UNDER_WAY);
     let (pid, secret) = wire.cancel_key.ok_or_else(|| WireError::Protocol("no BackendKeyData".into()))?;
-    let mut other = Wire::open(target, ANSWER)?;
+    let mut other = Wire::open(target, RESPONSE_TIMEOUT)?;
     other.send(&frontend::cancel(pid, secret))?;
     Ok(())
 }
 
 fn read(wire: &mut Wire, until: Option<u8>, transcript: &mut Vec<String>) {
-    let limit = if until.is_some() { ANSWER } else { SILENCE };
+    let limit = if until.is_some() { RESPONSE_TIMEOUT } else { SILENCE };
     if wire.set_timeout(limit).is_err() {
         transcript.push("  (closed)".into());
         return;
@@ -69,7 +69,7 @@ fn read(wire: &mut Wire, until: Option<u8>, transcript: &mut Vec<String>) {
                 let silent =
                     matches!(&error, WireError::Io(error) if error.kind() == std::io::ErrorKind::WouldBlock);
                 if !(silent && until.is_none()) {
-                    transcript.push(if silent { "  (no answer)".into() } else { "  (closed)".to_owned() });
+                    transcript.push(if silent { "  (no response)".into() } else { "  (closed)".to_owned() });
                 }
                 return;
             }
@@ -79,7 +79,7 @@ fn read(wire: &mut Wire, until: Option<u8>, transcript: &mut Vec<String>) {
 
 /// The reported settings of a fresh connection, as a transcript.
 pub fn startup(target: &Target) -> Result<Vec<String>, WireError> {
-    let wire = Wire::connect(target, ANSWER)?;
+    let wire = Wire::connect(target, RESPONSE_TIMEOUT)?;
     let mut lines = vec!["== ParameterStatus at the start".to_owned()];
     let shown = |(name, value): &(String, String)| match name.as_str() {
         "server_version" => format!("  {name} = {}", value.split('.').next().unwrap_or(value)),

@@ -8,7 +8,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 /// Names and rows: less than a batch, several batches, and enough for several threads.
 const TABLES: [(&str, u64); 4] = [("tiny", 40), ("small", 300), ("middle", 9_000), ("large", 52_000)];
 /// Pairs of rows that a join or a correlated subquery may have to look at.
-const MOST_PAIRS: u64 = 3_000_000;
+const MAX_PAIRS: u64 = 3_000_000;
 
 /// Makes the tables. `a` ascends with the key, `b` has few values, `c` many; all have nulls.
 pub(super) fn tables(options: impl Fn(u64) -> String) -> impl Iterator<Item = String> {
@@ -25,7 +25,7 @@ pub(super) fn tables(options: impl Fn(u64) -> String) -> impl Iterator<Item = St
     })
 }
 
-/// What can stand in FROM, and the most rows that it may have.
+/// What can stand in FROM, and its maximum number of rows.
 struct Relation {
     sql: String,
     rows: u64,
@@ -50,7 +50,7 @@ impl Queries {
         format!("SELECT count(*), count(a), count(b), sum(a), sum(b), sum(c), sum(a::int8 * b) FROM {from} t")
     }
 
-    fn relation(&mut self, depth: u32, most_rows: u64) -> Relation {
+    fn relation(&mut self, depth: u32, max_rows: u64) -> Relation {
         loop {
             let made = match depth {
                 0 => {
@@ -60,22 +60,22 @@ impl Queries {
                 _ if self.0.random_ratio(3, 5) => self.over_one(depth),
                 _ => self.over_two(depth),
             };
-            if made.rows <= most_rows {
+            if made.rows <= max_rows {
                 return made;
             }
         }
     }
 
-    fn below(&mut self, depth: u32, most_rows: u64) -> Relation {
+    fn below(&mut self, depth: u32, max_rows: u64) -> Relation {
         let depth = if self.0.random_ratio(7, 10) { depth - 1 } else { 0 };
-        self.relation(depth, most_rows)
+        self.relation(depth, max_rows)
     }
 
     fn over_one(&mut self, depth: u32) -> Relation {
         let Relation { sql: from, rows } = self.below(depth, u64::MAX);
         let ([x, y, z], order, way) = (self.columns(), self.order(""), self.way());
         let (query, rows) = match self.0.random_range(0..12) {
-            0 => (format!("SELECT a, b, c FROM {from} t WHERE {}", self.condition("")), rows),
+            0 => (format!("SELECT a, b, c FROM {from} t WHERE {}", self.predicate("")), rows),
             1 => (format!("SELECT {} FROM {from} t", self.values("", "")), rows),
             2 | 3 => {
                 let cuts = ["LIMIT 5", "LIMIT 100", "LIMIT 30 OFFSET 4", "OFFSET 3", "LIMIT (SELECT 9000)"];
@@ -101,7 +101,7 @@ impl Queries {
         let counted = match self.0.random_range(0..3) {
             0 => format!("count({y})"),
             1 => format!("count(DISTINCT {y})"),
-            _ => format!("count(*) FILTER (WHERE {})", self.condition("")),
+            _ => format!("count(*) FILTER (WHERE {})", self.predicate("")),
         };
         match self.0.random_range(0..4) {
             0 => format!("SELECT {x}, {counted}::int {y}, {extreme}({z}) {z} FROM {from} t GROUP BY 1"),
@@ -139,16 +139,16 @@ impl Queries {
     }
 
     fn over_two(&mut self, depth: u32) -> Relation {
-        let left = self.below(depth, MOST_PAIRS / TABLES[0].1);
+        let left = self.below(depth, MAX_PAIRS / TABLES[0].1);
         if self.0.random_ratio(1, 3) {
             return self.sets(depth, &left);
         }
-        let right = self.below(depth, (MOST_PAIRS / left.rows).min(3 * TABLES[1].1 + 1));
+        let right = self.below(depth, (MAX_PAIRS / left.rows).min(3 * TABLES[1].1 + 1));
         let (t, u, pairs) = (&left.sql, &right.sql, left.rows * right.rows + left.rows + right.rows);
         let ([x, y, z], not, side) = (self.columns(), self.pick(&["", "NOT"]), self.pick(&["t.", "u."]));
         let mut on = format!("t.{} = u.{}", self.pick(&["a", "c"]), self.pick(&["a", "b", "c"]));
         if self.0.random_ratio(1, 3) {
-            on += &format!(" AND {}", self.condition(side));
+            on += &format!(" AND {}", self.predicate(side));
         }
         let values = self.values("t.", "u.");
         let (query, rows) = match self.0.random_range(0..8) {
@@ -157,7 +157,7 @@ impl Queries {
                 left.rows,
             ),
             1 => {
-                let inner = format!("SELECT {y} FROM {u} u WHERE {}", self.condition("u."));
+                let inner = format!("SELECT {y} FROM {u} u WHERE {}", self.predicate("u."));
                 (format!("SELECT a, b, c FROM {t} t WHERE {x} {not} IN ({inner})"), left.rows)
             }
             2 => {
@@ -219,7 +219,7 @@ impl Queries {
         }
     }
 
-    fn condition(&mut self, of: &str) -> String {
+    fn predicate(&mut self, of: &str) -> String {
         let ([x, y, _], number) = (self.columns(), self.pick(&[0, 1, 2, 3, 5, 11, 200]));
         match self.0.random_range(0..9) {
             0 => format!("{of}{x} > {number}"),

@@ -1,4 +1,4 @@
-//! Gives PostgreSQL 15 and PhantomDB the same cases over the same tables, and tells where they differ.
+//! Gives PostgreSQL 15 and PhantomDB the same cases over the same tables, and reports where they differ.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -45,11 +45,11 @@ pub struct Sizes {
     start_args: Vec<String>,
 }
 
-/// Fails if any answer differs. The servers' data lie below `place`.
-pub fn run(sizes: &Sizes, seed: u64, place: &Path) -> Result<(), Box<dyn Error>> {
-    let mut node = Phantomdb::new(&sizes.binary, &place.join("phantomdb"));
+/// Fails if any result differs. The servers' data lie below `dir`.
+pub fn run(sizes: &Sizes, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
+    let mut node = Phantomdb::new(&sizes.binary, &dir.join("phantomdb"));
     node.arguments.clone_from(&sizes.start_args);
-    let (node, postgres) = (Running::start(node)?, start_postgres(place)?);
+    let (node, postgres) = (Running::start(node)?, start_postgres(dir)?);
     let ours = |executor| Sessions::connect(node.target(), &format!("SET phantom.executor = {executor}"));
     let mut servers = Servers {
         reference: Sessions::connect(

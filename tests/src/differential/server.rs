@@ -1,6 +1,6 @@
 //! One case on one server, and what can be seen of it.
 //!
-//! A case is steps with `;;` between them, in a transaction that is rolled back. Comments in a step steer it:
+//! A case is steps with `;;` between them, in a transaction that is rolled back. Comments in a step control it:
 //!
 //! | Comment | Meaning |
 //! |---|---|

@@ -11,14 +11,14 @@ const SHIM: &str = include_str!("../../failover/hang.c");
 #[derive(Debug)]
 pub struct Disks {
     library: PathBuf,
-    place: PathBuf,
+    dir: PathBuf,
 }
 
 impl Disks {
-    /// Compiles the shim in `place`.
-    pub fn new(place: &Path) -> Result<Disks, String> {
-        let place = place.canonicalize().map_err(|error| format!("{}: {error}", place.display()))?;
-        Ok(Disks { library: shim::compile(&place, "hang", SHIM)?, place })
+    /// Compiles the shim in `dir`.
+    pub fn new(dir: &Path) -> Result<Disks, String> {
+        let dir = dir.canonicalize().map_err(|error| format!("{}: {error}", dir.display()))?;
+        Ok(Disks { library: shim::compile(&dir, "hang", SHIM)?, dir })
     }
 
     /// What the process of a node needs to run under the shim.
@@ -43,7 +43,7 @@ impl Disks {
     }
 
     fn switch(&self, at: usize) -> PathBuf {
-        self.place.join(format!("node{}.hangs", at + 1))
+        self.dir.join(format!("node{}.hangs", at + 1))
     }
 }
 
@@ -55,14 +55,14 @@ mod tests {
 
     #[test]
     fn a_sync_is_held_until_the_release() {
-        let place = tempfile::tempdir().expect("a directory");
-        let disks = Disks::new(place.path()).expect("a C compiler");
+        let dir = tempfile::tempdir().expect("a directory");
+        let disks = Disks::new(dir.path()).expect("a C compiler");
         disks.hang(0).expect("a switch");
         assert!(disks.release(0).is_err(), "nobody has synced");
 
         disks.hang(0).expect("a switch");
         let mut sync = Command::new("sync");
-        let mut sync = sync.arg(place.path()).envs(disks.environment(0)).spawn().expect("coreutils");
+        let mut sync = sync.arg(dir.path()).envs(disks.environment(0)).spawn().expect("coreutils");
         while fs::metadata(disks.switch(0)).expect("the switch").len() == 0 {
             assert_eq!(sync.try_wait().expect("our child"), None, "the sync was not held");
             std::thread::yield_now();

@@ -10,7 +10,7 @@ use crate::load::paced::Paced;
 const FIRST_RATE: f64 = 200.0;
 /// Corrections of the rate: a commit gets cheaper as more of them share a sync, so one is not enough.
 const STEPS: usize = 3;
-/// How long the processors are watched at each rate.
+/// How long the CPUs are watched at each rate.
 const WATCH: Duration = Duration::from_secs(1);
 
 /// What the load is to be.
@@ -18,7 +18,7 @@ const WATCH: Duration = Duration::from_secs(1);
 pub enum Pace {
     /// Transfers a second of all clients together.
     Rate(f64),
-    /// A share of all processors, from 0 to 1, for nodes and clients together.
+    /// A share of all CPUs, from 0 to 1, for nodes and clients together.
     CpuShare(f64),
 }
 
@@ -35,7 +35,7 @@ impl Pace {
         }
     }
 
-    /// Brings a running load to this pace; answers its rate and the share of the processors that it takes.
+    /// Brings a running load to this pace; returns its rate and the share of the CPUs that it takes.
     pub fn settle(self, load: &Paced, clients: usize) -> (f64, f64) {
         let mut rate = self.first_rate();
         if let Pace::CpuShare(wanted) = self {
@@ -53,7 +53,7 @@ fn interval(rate: f64, clients: usize) -> Duration {
     Duration::from_secs_f64(clients as f64 / rate)
 }
 
-/// Commits a second, and the share of the processors that this process and the nodes below it use.
+/// Commits a second, and the share of the CPUs that this process and the nodes below it use.
 fn watch(load: &Paced) -> (f64, f64) {
     let read = || (Instant::now(), load.seen().commits.len(), cpu::of_tree(std::process::id()));
     let before = read();

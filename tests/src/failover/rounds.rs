@@ -1,4 +1,4 @@
-//! One outage after the other: a node is struck, writes resume, the node comes back, the cluster is whole.
+//! One outage after the other: a node is struck, writes resume, the node comes back, the cluster is healthy.
 
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
@@ -12,11 +12,11 @@ use super::{Fault, Plan};
 use crate::load::paced::Paced;
 
 /// After so long without a commit the cluster counts as one that never resumes.
-const RESUME_LIMIT: Duration = Duration::from_secs(60);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a killed follower stays away: long enough to be missed, and to have something to catch up with.
 const FOLLOWER_AWAY: Duration = Duration::from_secs(1);
-/// Milliseconds that the load is watched after a node is back. More than a promise lasts, which a restarted node waits
-/// out; uneven, so that faults meet every phase of the heartbeats.
+/// Milliseconds that the load is watched after a node is back. Longer than a lease acknowledgement is valid, which a restarted
+/// node waits out; uneven, so that faults meet every phase of the heartbeats.
 const WATCH_MS: std::ops::Range<u64> = 600..900;
 
 /// What one fault of one node cost.
@@ -49,7 +49,7 @@ impl Stage<'_> {
     pub(super) fn play(&mut self) -> Result<Vec<Outage>, String> {
         let mut outages = Vec::new();
         for round in 1..=self.plan.rounds {
-            let leader = self.cluster.wait_whole()?;
+            let leader = self.cluster.wait_healthy()?;
             let next = self.cluster.next(leader);
             let victims = match self.plan.fault {
                 Fault::Kill | Fault::Stop | Fault::Hang => vec![leader],
@@ -73,7 +73,7 @@ impl Stage<'_> {
         self.wait_resumed(Instant::now())?;
         let back = Instant::now();
         self.bring_back(at)?;
-        self.cluster.wait_whole()?;
+        self.cluster.wait_healthy()?;
         let caught_up = back.elapsed();
         self.load.call_home();
         std::thread::sleep(Duration::from_millis(rand::rng().random_range(WATCH_MS)));
@@ -84,12 +84,12 @@ impl Stage<'_> {
         Ok(Outage { resumed, gap_away, gap_back, caught_up, new_term, exit })
     }
 
-    /// Answers the moment of the fault.
+    /// Returns the time of the fault.
     fn strike(&mut self, at: usize) -> Result<(Instant, Option<ExitStatus>), String> {
         let struck = Instant::now();
         match self.plan.fault {
             Fault::Kill | Fault::Follower => {
-                // The end of a process takes its time: the moment is that of the signal.
+                // The end of a process is not instant, so the outage counts from the signal.
                 self.cluster.server(at)?.signal(libc::SIGKILL);
                 let struck = Instant::now();
                 self.cluster.kill(at)?;
@@ -125,9 +125,9 @@ impl Stage<'_> {
             if let Some(taken) = resumed(&seen.commits, since) {
                 return Ok(taken);
             }
-            if since.elapsed() > RESUME_LIMIT {
+            if since.elapsed() > RESUME_TIMEOUT {
                 let last = seen.failed.last().map_or("none", String::as_str);
-                return Err(format!("no commit for {RESUME_LIMIT:?}; the last error of a client: {last}"));
+                return Err(format!("no commit for {RESUME_TIMEOUT:?}; the last error of a client: {last}"));
             }
             drop(seen);
             std::thread::sleep(Duration::from_millis(5));
@@ -135,7 +135,7 @@ impl Stage<'_> {
     }
 
     fn term(&mut self) -> Result<u64, String> {
-        let leader = self.cluster.wait_whole()?;
+        let leader = self.cluster.wait_healthy()?;
         Ok(self.cluster.metrics(leader)?.count("phantomdb_lease_term")?)
     }
 }

@@ -1,24 +1,24 @@
-//! What a list of acknowledged commits, in the order of their answers, tells of an outage.
+//! What a list of acknowledged commits, in the order of their responses, shows about an outage.
 
 use std::time::{Duration, Instant};
 
 use crate::load::paced::Commit;
 
-/// From a fault to the answer of the first commit that was begun after it. One that was under way shows nothing: the
-/// old leader may have decided it.
+/// From a fault to the response of the first commit that was begun after it. One that was under way shows nothing: the old
+/// leader may have decided it.
 pub fn resumed(commits: &[Commit], fault: Instant) -> Option<Duration> {
     since(commits, fault).iter().find(|commit| commit.began >= fault).map(|commit| commit.ended - fault)
 }
 
-/// The longest time without an answer between two moments.
+/// The longest time without a response between two times.
 pub fn longest_gap(commits: &[Commit], from: Instant, to: Instant) -> Duration {
-    let answers = since(commits, from).iter().map(|commit| commit.ended).take_while(|ended| *ended < to);
+    let results = since(commits, from).iter().map(|commit| commit.ended).take_while(|ended| *ended < to);
     let mut last = from;
-    answers.chain([to]).map(|at| at - std::mem::replace(&mut last, at)).max().unwrap_or_default()
+    results.chain([to]).map(|at| at - std::mem::replace(&mut last, at)).max().unwrap_or_default()
 }
 
-fn since(commits: &[Commit], moment: Instant) -> &[Commit] {
-    &commits[commits.partition_point(|commit| commit.ended < moment)..]
+fn since(commits: &[Commit], instant: Instant) -> &[Commit] {
+    &commits[commits.partition_point(|commit| commit.ended < instant)..]
 }
 
 /// `median 512 ms, worst 730 ms`.

@@ -13,7 +13,7 @@ const START: u64 = 1_000_000_000;
 /// Every sum that a transaction saw, also one that was rolled back: a snapshot is whole in any case.
 type Totals = Vec<u64>;
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_bank")?;
@@ -26,7 +26,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let records = run(site, plan, &[], transaction)?;
     let end = site.connect().and_then(|mut wire| numbers(&mut wire, "SELECT sum(balance) FROM history_bank"));
     let end = end.map_err(|error| format!("adding up the accounts: {error}"))?;
-    let mut anomalies = judge(&records);
+    let mut anomalies = check(&records);
     if end != [[Some(ACCOUNTS * START)]] {
         anomalies.push(format!("bank: at the end the total is {end:?}, not {}", ACCOUNTS * START));
     }
@@ -70,7 +70,7 @@ fn sum(rows: Vec<Vec<Option<u64>>>) -> u64 {
     rows.iter().flatten().flatten().sum()
 }
 
-fn judge(records: &[Record<Totals>]) -> Vec<String> {
+fn check(records: &[Record<Totals>]) -> Vec<String> {
     let wrong = records.iter().flat_map(|record| &record.seen).filter(|total| **total != ACCOUNTS * START);
     wrong.map(|total| format!("bank: somebody saw a total of {total}, not {}", ACCOUNTS * START)).collect()
 }
@@ -81,9 +81,9 @@ mod tests {
     use crate::histories::sessions::Outcome;
 
     #[test]
-    fn a_transfer_seen_by_half_is_told() {
+    fn a_transfer_seen_by_half_is_reported() {
         let seen = |total| Record { seen: vec![total], outcome: Outcome::Aborted, began: 0, ended: 1 };
-        assert!(judge(&[seen(ACCOUNTS * START)]).is_empty());
-        assert_eq!(judge(&[seen(ACCOUNTS * START), seen(ACCOUNTS * START - 5)]).len(), 1);
+        assert!(check(&[seen(ACCOUNTS * START)]).is_empty());
+        assert_eq!(check(&[seen(ACCOUNTS * START), seen(ACCOUNTS * START - 5)]).len(), 1);
     }
 }

@@ -9,22 +9,22 @@ use super::{Plan, Round};
 const DEFAULT: u64 = 7;
 /// One transaction in so many changes the table.
 const CHANGES: u64 = 50;
-/// What a session may be told of a column that another one adds or drops: it is there already, it is gone, and an
-/// answer would have other columns than were announced.
-const REFUSALS: [&str; 3] = ["42701", "42703", "0A000"];
+/// What a session may get as an error for a column that another one adds or drops: it is there already, it is gone, and a
+/// result would have other columns than were announced.
+const REJECTIONS: [&str; 3] = ["42701", "42703", "0A000"];
 
 /// Rows that were read: the number, and what the column held if there was one.
 type Rows = Vec<Vec<Option<u64>>>;
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_column")?;
         wire.simple("CREATE TABLE history_column (id int PRIMARY KEY)")
     });
     made.map_err(|error| format!("making the table: {error}"))?;
-    let records = run(site, plan, &REFUSALS, transaction)?;
-    let anomalies = judge(&records);
+    let records = run(site, plan, &REJECTIONS, transaction)?;
+    let anomalies = check(&records);
     Ok(Round::new(&records, anomalies))
 }
 
@@ -52,7 +52,7 @@ fn transaction(client: &mut Client<'_>, rows: &mut Rows) -> Result<(), WireError
     }
 }
 
-fn judge(records: &[Record<Rows>]) -> Vec<String> {
+fn check(records: &[Record<Rows>]) -> Vec<String> {
     let rows = records.iter().flat_map(|record| &record.seen);
     let wrong = rows.filter(|row| row.iter().skip(1).any(|value| *value != Some(DEFAULT)));
     wrong.map(|row| format!("columns: a row was seen as {row:?}")).collect()
@@ -64,9 +64,9 @@ mod tests {
     use crate::histories::sessions::Outcome;
 
     #[test]
-    fn a_row_without_its_default_is_told() {
+    fn a_row_without_its_default_is_reported() {
         let seen = |rows| [Record { seen: rows, outcome: Outcome::Committed, began: 0, ended: 1 }];
-        assert!(judge(&seen(vec![vec![Some(1)], vec![Some(2), Some(DEFAULT)]])).is_empty());
-        assert_eq!(judge(&seen(vec![vec![Some(1), None]])).len(), 1);
+        assert!(check(&seen(vec![vec![Some(1)], vec![Some(2), Some(DEFAULT)]])).is_empty());
+        assert_eq!(check(&seen(vec![vec![Some(1), None]])).len(), 1);
     }
 }

@@ -14,9 +14,9 @@ use super::{Level, Plan, Round};
 const GROUP: u64 = 8;
 
 /// The group that was read and its rows that were there, a bit each.
-type Sights = Vec<(u64, u8)>;
+type Observations = Vec<(u64, u8)>;
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_fork")?;
@@ -24,11 +24,11 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     });
     made.map_err(|error| format!("making the table: {error}"))?;
     let records = run(site, plan, &[], transaction)?;
-    let anomalies = judge(&records);
+    let anomalies = check(&records);
     Ok(Round::new(&records, anomalies))
 }
 
-fn transaction(client: &mut Client<'_>, sights: &mut Sights) -> Result<(), WireError> {
+fn transaction(client: &mut Client<'_>, observations: &mut Observations) -> Result<(), WireError> {
     if client.writes(0.4) {
         let id = client.number();
         return client.run(&format!("INSERT INTO history_fork VALUES ({id})"));
@@ -47,19 +47,19 @@ fn transaction(client: &mut Client<'_>, sights: &mut Sights) -> Result<(), WireE
         }
     }
     let bits = rows.iter().flatten().flatten().fold(0, |bits, id| bits | 1 << (id % GROUP));
-    sights.push((group, bits));
+    observations.push((group, bits));
     Ok(())
 }
 
-fn judge(records: &[Record<Sights>]) -> Vec<String> {
+fn check(records: &[Record<Observations>]) -> Vec<String> {
     let mut groups: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
     for (group, bits) in records.iter().flat_map(|record| &record.seen) {
         groups.entry(*group).or_default().push(*bits);
     }
     let mut anomalies = Vec::new();
-    for (group, mut sights) in groups {
-        sights.sort_unstable_by_key(|bits| (bits.count_ones(), *bits));
-        for pair in sights.windows(2).filter(|pair| pair[0] & !pair[1] != 0) {
+    for (group, mut observations) in groups {
+        observations.sort_unstable_by_key(|bits| (bits.count_ones(), *bits));
+        for pair in observations.windows(2).filter(|pair| pair[0] & !pair[1] != 0) {
             let (one, other) = (pair[0], pair[1]);
             anomalies.push(format!("fork: rows of group {group} were seen as {one:08b} and as {other:08b}"));
         }
@@ -73,9 +73,9 @@ mod tests {
     use crate::histories::sessions::Outcome;
 
     #[test]
-    fn opposite_orders_are_told() {
+    fn opposite_orders_are_reported() {
         let seen = |bits| Record { seen: vec![(7, bits)], outcome: Outcome::Committed, began: 0, ended: 1 };
-        assert!(judge(&[seen(0b11), seen(0), seen(0b01), seen(0b01)]).is_empty());
-        assert_eq!(judge(&[seen(0b01), seen(0b10), seen(0b11)]).len(), 1);
+        assert!(check(&[seen(0b11), seen(0), seen(0b01), seen(0b01)]).is_empty());
+        assert_eq!(check(&[seen(0b01), seen(0b10), seen(0b11)]).len(), 1);
     }
 }

@@ -4,7 +4,7 @@
 use launcher::wire::{Wire, WireError};
 use rand::Rng;
 
-use super::judge::{Op, Transactions, add_finals, judge, lost};
+use super::check::{Op, Transactions, add_finals, check, lost};
 use super::sessions::{Client, run};
 use super::site::Site;
 use super::{Plan, Round};
@@ -14,17 +14,17 @@ const ACTIVE: u64 = 5;
 /// Transactions after which one list retires and a new one begins, so that none grows long.
 const RETIRE: u64 = 60;
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let (mut transactions, finals) = record(site, plan)?;
     let mut anomalies = lost(&transactions, &finals);
     let counts = Round::new(&transactions, Vec::new());
     add_finals(&mut transactions, finals);
-    anomalies.extend(judge(&transactions, adya::Workload::ListAppend, plan.level));
+    anomalies.extend(check(&transactions, adya::Workload::ListAppend, plan.level));
     Ok(Round { anomalies, ..counts })
 }
 
-/// Runs the transactions; answers also what the lists hold at the end.
+/// Runs the transactions; returns also what the lists hold at the end.
 pub fn record(site: &Site, plan: &Plan) -> Result<(Transactions, Vec<Op>), String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_list")?;
@@ -84,8 +84,8 @@ fn read(client: &mut Client<'_>, condition: &str, lists: &[u64], ops: &mut Vec<O
 }
 
 fn all(wire: &mut Wire) -> Result<Vec<Op>, WireError> {
-    let answer = wire.simple("SELECT id, numbers FROM history_list ORDER BY id")?.pop().unwrap_or_default();
-    parse(answer.rows)
+    let result = wire.simple("SELECT id, numbers FROM history_list ORDER BY id")?.pop().unwrap_or_default();
+    parse(result.rows)
 }
 
 fn parse(rows: Vec<Vec<Option<String>>>) -> Result<Vec<Op>, WireError> {

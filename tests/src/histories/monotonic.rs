@@ -1,5 +1,5 @@
-//! Counters that only grow: each increment gives a number of its own, and nobody who begins after a number was answered
-//! sees a smaller one.
+//! Counters that only grow: each increment gives a number of its own, and nobody who begins after a number was returned sees a
+//! smaller one.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ const COUNTERS: u64 = 12;
 
 /// What one transaction saw of one counter.
 #[derive(Clone, Copy, Debug)]
-enum Sight {
+enum Observation {
     Read { counter: u64, value: u64 },
     Made { counter: u64, value: u64 },
 }
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_counter")?;
@@ -28,20 +28,20 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     });
     made.map_err(|error| format!("making the counters: {error}"))?;
     let records = run(site, plan, &[], transaction)?;
-    let anomalies = judge(&records);
+    let anomalies = check(&records);
     Ok(Round::new(&records, anomalies))
 }
 
-fn transaction(client: &mut Client<'_>, sights: &mut Vec<Sight>) -> Result<(), WireError> {
+fn transaction(client: &mut Client<'_>, observations: &mut Vec<Observation>) -> Result<(), WireError> {
     let counter = client.random.random_range(1..=COUNTERS);
     if client.writes(0.5) {
         let sql =
             format!("UPDATE history_counter SET value = value + 1 WHERE id = {counter} RETURNING value");
         let value = single(client.rows(&sql)?)?;
-        sights.push(Sight::Made { counter, value });
+        observations.push(Observation::Made { counter, value });
     } else {
         let value = single(client.rows(&format!("SELECT value FROM history_counter WHERE id = {counter}"))?)?;
-        sights.push(Sight::Read { counter, value });
+        observations.push(Observation::Read { counter, value });
     }
     Ok(())
 }
@@ -51,20 +51,20 @@ fn single(rows: Vec<Vec<Option<u64>>>) -> Result<u64, WireError> {
     value.ok_or_else(|| WireError::Protocol("a counter is gone".into()))
 }
 
-fn judge(records: &[Record<Vec<Sight>>]) -> Vec<String> {
+fn check(records: &[Record<Vec<Observation>>]) -> Vec<String> {
     let mut anomalies = Vec::new();
     let mut made: BTreeMap<(u64, u64), usize> = BTreeMap::new();
-    // Per counter: when something began and what it saw at least, and when it was answered and what is known since.
+    // Per counter: when something began and what it saw at least, and when it was acknowledged and what is known since.
     let mut began: BTreeMap<u64, Vec<(u64, u64)>> = BTreeMap::new();
     let mut known: BTreeMap<u64, Vec<(u64, u64)>> = BTreeMap::new();
     for record in records.iter().filter(|record| record.outcome == Outcome::Committed) {
-        for sight in &record.seen {
-            let (Sight::Read { counter, value } | Sight::Made { counter, value }) = *sight;
+        for observation in &record.seen {
+            let (Observation::Read { counter, value } | Observation::Made { counter, value }) = *observation;
             // An increment must lie above what is known, a read may equal it.
-            let least = value - u64::from(matches!(sight, Sight::Made { .. }));
-            began.entry(counter).or_default().push((record.began, least));
+            let min = value - u64::from(matches!(observation, Observation::Made { .. }));
+            began.entry(counter).or_default().push((record.began, min));
             known.entry(counter).or_default().push((record.ended, value));
-            if matches!(sight, Sight::Made { .. }) {
+            if matches!(observation, Observation::Made { .. }) {
                 *made.entry((counter, value)).or_default() += 1;
             }
         }
@@ -77,14 +77,15 @@ fn judge(records: &[Record<Vec<Sight>>]) -> Vec<String> {
         began.sort_unstable();
         known.sort_unstable();
         let mut known = known.into_iter().peekable();
-        let mut most = 0;
+        let mut max = 0;
         for (time, seen) in began {
             while let Some((_, value)) = known.next_if(|(ended, _)| *ended < time) {
-                most = most.max(value);
+                max = max.max(value);
             }
-            if seen < most {
-                anomalies
-                    .push(format!("monotonic: counter {counter} was {seen} after {most} had been answered"));
+            if seen < max {
+                anomalies.push(format!(
+                    "monotonic: counter {counter} was {seen} after {max} had been acknowledged"
+                ));
             }
         }
     }
@@ -95,17 +96,17 @@ fn judge(records: &[Record<Vec<Sight>>]) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn at(began: u64, sight: Sight) -> Record<Vec<Sight>> {
-        Record { seen: vec![sight], outcome: Outcome::Committed, began, ended: began + 10 }
+    fn at(began: u64, observation: Observation) -> Record<Vec<Observation>> {
+        Record { seen: vec![observation], outcome: Outcome::Committed, began, ended: began + 10 }
     }
 
     #[test]
-    fn steps_back_are_told() {
-        let made = |value| Sight::Made { counter: 1, value };
-        let read = |value| Sight::Read { counter: 1, value };
-        assert!(judge(&[at(0, made(1)), at(5, read(0)), at(20, read(1)), at(20, made(2))]).is_empty());
-        assert_eq!(judge(&[at(0, made(1)), at(20, read(0))]).len(), 1);
+    fn steps_back_are_reported() {
+        let made = |value| Observation::Made { counter: 1, value };
+        let read = |value| Observation::Read { counter: 1, value };
+        assert!(check(&[at(0, made(1)), at(5, read(0)), at(20, read(1)), at(20, made(2))]).is_empty());
+        assert_eq!(check(&[at(0, made(1)), at(20, read(0))]).len(), 1);
         // The second one is both a number that was given out and not above what is known.
-        assert_eq!(judge(&[at(0, made(1)), at(20, made(1))]).len(), 2);
+        assert_eq!(check(&[at(0, made(1)), at(20, made(1))]).len(), 2);
     }
 }

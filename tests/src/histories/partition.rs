@@ -1,5 +1,5 @@
-//! Cuts the network of a cluster under load, and asks every node meanwhile: the majority must serve, and a node that
-//! is cut off from it must refuse, neither hang nor answer.
+//! Cuts the network of a cluster under load, and probes every node meanwhile: the majority must serve, and a node that is cut
+//! off from it must reject statements instead of hanging or executing them.
 
 use std::time::{Duration, Instant};
 
@@ -8,12 +8,12 @@ use launcher::cluster::Cluster;
 use launcher::network::Link;
 use launcher::wire::{Target, Wire, WireError};
 
-use crate::refusal::{Refusal, refusal};
+use crate::classify::{ErrorClass, classify};
 
 /// After so long a majority counts as one that does not serve, and a minority as one that hangs.
 const LIMIT: Duration = Duration::from_secs(30);
-/// How long a cut lasts at least: several promises, so that whatever it sets off happens.
-const LEAST_HOLD: Duration = Duration::from_secs(2);
+/// How long a cut lasts at least: several lease durations, so that whatever it sets off happens.
+const MIN_HOLD: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(10);
 
 const TABLE: &str = "CREATE TABLE IF NOT EXISTS history_probe (nothing int)";
@@ -32,22 +32,22 @@ pub enum Shape {
 
 /// What the clients met during one cut. Times are from the cut, or from the question if that came later.
 #[derive(Clone, Debug)]
-pub struct Sight {
+pub struct Observation {
     pub shape: Shape,
     /// Until a write that was begun after the cut was acknowledged.
     pub served: Duration,
-    /// If a node was cut off: until it had refused a write of an open session, and then a new client.
-    pub refused: Option<(Duration, Duration)>,
+    /// If a node was cut off: until it had rejected a write of an open session, and then a new client.
+    pub rejected: Option<(Duration, Duration)>,
 }
 
-/// The links that the `turn`th cut of a shape takes, and the node that it cuts off from the majority. That is the
+/// The links that the `iteration`th cut of a shape takes, and the node that it cuts off from the majority. That is the
 /// leader twice, then a follower.
-fn links(shape: Shape, turn: usize, leader: usize, nodes: usize) -> (Vec<Link>, Option<usize>) {
-    let victim = if turn % 3 == 2 { (leader + 1) % nodes } else { leader };
+fn links(shape: Shape, iteration: usize, leader: usize, nodes: usize) -> (Vec<Link>, Option<usize>) {
+    let victim = if iteration % 3 == 2 { (leader + 1) % nodes } else { leader };
     let place = |at: usize| (at + nodes - leader) % nodes;
     let is_cut = |link: &Link| match shape {
         Shape::Whole => link.from == victim || link.to == victim,
-        Shape::OneWay if turn.is_multiple_of(2) => link.from == victim,
+        Shape::OneWay if iteration.is_multiple_of(2) => link.from == victim,
         Shape::OneWay => link.to == victim,
         Shape::Ring => match place(link.from).abs_diff(place(link.to)) {
             1 => false,
@@ -59,48 +59,51 @@ fn links(shape: Shape, turn: usize, leader: usize, nodes: usize) -> (Vec<Link>, 
     (cut, (shape != Shape::Ring).then_some(victim))
 }
 
-/// Cuts, asks, heals, and waits until the cluster is whole.
-pub fn strike(cluster: &mut Cluster, shape: Shape, turn: usize) -> Result<Sight, String> {
-    let leader = cluster.wait_whole()?;
-    let (links, victim) = links(shape, turn, leader, cluster.nodes().len());
+/// Cuts the network, probes the nodes, heals the network, and waits until the cluster is healthy.
+pub fn strike(cluster: &mut Cluster, shape: Shape, iteration: usize) -> Result<Observation, String> {
+    let leader = cluster.wait_healthy()?;
+    let (links, victim) = links(shape, iteration, leader, cluster.nodes().len());
     let network = cluster.network().ok_or("only nodes in namespaces can be cut apart")?;
     let majority: Vec<_> =
         cluster.nodes().filter(|at| Some(*at) != victim).map(|at| cluster.target(at)).collect();
-    let asked = victim.unwrap_or(leader);
-    let session =
-        Wire::connect(&cluster.target(asked), LIMIT).and_then(|mut wire| wire.simple(TABLE).map(|_| wire));
+    let requested = victim.unwrap_or(leader);
+    let session = Wire::connect(&cluster.target(requested), LIMIT)
+        .and_then(|mut wire| wire.simple(TABLE).map(|_| wire));
     let session = session.map_err(|error| format!("before a cut: {error}"))?;
 
     network.cut(&links)?;
     let cut = Instant::now();
-    let (served, refused) = std::thread::scope(|scope| {
-        let target = cluster.target(asked);
-        let refused = victim.map(|_| scope.spawn(move || refuses(session, &target, cut)));
-        (serves(&majority, cut), refused.map(|thread| thread.join().expect("a client does not panic")))
+    let (served, rejected) = std::thread::scope(|scope| {
+        let target = cluster.target(requested);
+        let rejected = victim.map(|_| scope.spawn(move || rejects(session, &target, cut)));
+        (serves(&majority, cut), rejected.map(|thread| thread.join().expect("a client does not panic")))
     });
-    std::thread::sleep(LEAST_HOLD.saturating_sub(cut.elapsed()));
+    std::thread::sleep(MIN_HOLD.saturating_sub(cut.elapsed()));
     // In a ring the old leader may serve at first and lose its lease later.
     let served = served.and_then(|served| serves(&majority, Instant::now()).map(|_| served));
     network.heal(&links)?;
 
     let failed = |error: String| format!("{shape:?} cut of {links:?}, node {} leading: {error}", leader + 1);
-    let sight =
-        Sight { shape, served: served.map_err(failed)?, refused: refused.transpose().map_err(failed)? };
-    cluster.wait_whole().map_err(|error| failed(format!("healed: {error}")))?;
-    Ok(sight)
+    let observation = Observation {
+        shape,
+        served: served.map_err(failed)?,
+        rejected: rejected.transpose().map_err(failed)?,
+    };
+    cluster.wait_healthy().map_err(|error| failed(format!("healed: {error}")))?;
+    Ok(observation)
 }
 
 fn write(wire: &mut Wire) -> Result<(), WireError> {
     wire.simple("INSERT INTO history_probe VALUES (0)").map(drop)
 }
 
-/// Writes through all these nodes at once, each until it or another one has acknowledged; answers the earliest.
+/// Writes through all these nodes at once, each until it or another one has acknowledged; returns the earliest.
 fn serves(targets: &[Target], since: Instant) -> Result<Duration, String> {
     let first = std::sync::OnceLock::new();
-    let ask = |target: &Target| loop {
+    let probe = |target: &Target| loop {
         match Wire::connect(target, LIMIT).and_then(|mut wire| write(&mut wire)) {
             Ok(()) => break Ok(*first.get_or_init(|| since.elapsed())),
-            Err(error) if refusal(&error) == Refusal::Fault || since.elapsed() > LIMIT => {
+            Err(error) if classify(&error) == ErrorClass::Fault || since.elapsed() > LIMIT => {
                 break Err(format!("the majority does not serve at {}: {error}", target.host));
             }
             Err(_) => match first.get() {
@@ -110,24 +113,24 @@ fn serves(targets: &[Target], since: Instant) -> Result<Duration, String> {
         }
     };
     std::thread::scope(|scope| {
-        let clients: Vec<_> = targets.iter().map(|target| scope.spawn(|| ask(target))).collect();
-        let answers = clients.into_iter().map(|client| client.join().expect("a client does not panic"));
-        answers.collect::<Result<Vec<_>, _>>()?.pop().ok_or_else(|| "there is no majority".to_owned())
+        let clients: Vec<_> = targets.iter().map(|target| scope.spawn(|| probe(target))).collect();
+        let results = clients.into_iter().map(|client| client.join().expect("a client does not panic"));
+        results.collect::<Result<Vec<_>, _>>()?.pop().ok_or_else(|| "there is no majority".to_owned())
     })
 }
 
 /// A write in a session from before the cut, then one of a new client.
-fn refuses(mut session: Wire, target: &Target, cut: Instant) -> Result<(Duration, Duration), String> {
-    let refused = |answer: Result<(), WireError>, since: Instant| match answer {
+fn rejects(mut session: Wire, target: &Target, cut: Instant) -> Result<(Duration, Duration), String> {
+    let rejected = |result: Result<(), WireError>, since: Instant| match result {
         Ok(()) => Err("the minority acknowledged a write".to_owned()),
-        Err(error) if refusal(&error) == Refusal::Fault => {
-            Err(format!("the minority did not refuse: {error}"))
+        Err(error) if classify(&error) == ErrorClass::Fault => {
+            Err(format!("the minority did not reject the statement: {error}"))
         }
         Err(_) => Ok(since.elapsed()),
     };
-    let open = refused(write(&mut session), cut)?;
-    let asked = Instant::now();
-    let new = refused(Wire::connect(target, LIMIT).and_then(|mut wire| write(&mut wire)), asked)?;
+    let open = rejected(write(&mut session), cut)?;
+    let requested = Instant::now();
+    let new = rejected(Wire::connect(target, LIMIT).and_then(|mut wire| write(&mut wire)), requested)?;
     Ok((open, new))
 }
 
@@ -135,8 +138,8 @@ fn refuses(mut session: Wire, target: &Target, cut: Instant) -> Result<(Duration
 mod tests {
     use super::*;
 
-    fn cut(shape: Shape, turn: usize) -> (Vec<(usize, usize)>, Option<usize>) {
-        let (links, victim) = links(shape, turn, 1, 3);
+    fn cut(shape: Shape, iteration: usize) -> (Vec<(usize, usize)>, Option<usize>) {
+        let (links, victim) = links(shape, iteration, 1, 3);
         (links.iter().map(|link| (link.from, link.to)).collect(), victim)
     }
 

@@ -3,7 +3,7 @@
 use launcher::wire::WireError;
 use rand::Rng;
 
-use super::judge::{Op, add_finals, judge};
+use super::check::{Op, add_finals, check};
 use super::sessions::{Client, numbers, run};
 use super::site::Site;
 use super::{Plan, Round};
@@ -12,7 +12,7 @@ use super::{Plan, Round};
 const REGISTERS: u64 = 16;
 const ALL: &str = "SELECT id, number FROM history_register ORDER BY id";
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_register")?;
@@ -25,7 +25,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let finals = site.connect().and_then(|mut wire| numbers(&mut wire, ALL));
     let finals = finals.map_err(|error| format!("reading the registers: {error}"))?;
     add_finals(&mut transactions, parse(finals));
-    let anomalies = judge(&transactions, adya::Workload::RwRegister, plan.level);
+    let anomalies = check(&transactions, adya::Workload::RwRegister, plan.level);
     Ok(Round { anomalies, ..counts })
 }
 

@@ -1,4 +1,4 @@
-//! Runs transactions from several sessions at once and records what each was told.
+//! Runs transactions from several sessions at once and records each result.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use rand::{Rng, SeedableRng};
 
 use super::site::Site;
 use super::{Level, Plan};
-use crate::refusal::{Refusal, refusal};
+use crate::classify::{ErrorClass, classify};
 
 /// Transactions after which a session of a cluster goes to the next node, so that all have clients after a fault.
 const STAY: usize = 100;
@@ -21,11 +21,11 @@ pub enum Outcome {
     Committed,
     /// The server said that nothing of it happened, or was killed before COMMIT was sent.
     Aborted,
-    /// COMMIT was sent and never answered.
+    /// COMMIT was sent and never acknowledged.
     Open,
 }
 
-/// One transaction. Times are nanoseconds since the round began: when BEGIN was sent and when the end was answered.
+/// One transaction. Times are nanoseconds since the round began: when BEGIN was sent and when the end was acknowledged.
 #[derive(Clone, Debug)]
 pub struct Record<T> {
     /// What it did and saw; noted as it goes, so that a failed one has its beginning.
@@ -51,7 +51,7 @@ pub struct Client<'a> {
     wire: Wire,
     shared: &'a Shared,
     /// SQLSTATEs that this workload takes for an abort, beside conflicts and deadlocks.
-    refusals: &'a [&'a str],
+    rejections: &'a [&'a str],
     pub level: Level,
     /// Whether this transaction is for a follower: it must neither write nor lock.
     pub reads_only: bool,
@@ -116,7 +116,7 @@ pub fn numbers(wire: &mut Wire, sql: &str) -> Result<Vec<Vec<Option<u64>>>, Wire
 pub fn run<T: Default + Send>(
     site: &Site,
     plan: &Plan,
-    refusals: &[&str],
+    rejections: &[&str],
     step: impl Fn(&mut Client<'_>, &mut T) -> Result<(), WireError> + Sync,
 ) -> Result<Vec<Record<T>>, String> {
     let shared = Shared {
@@ -130,7 +130,7 @@ pub fn run<T: Default + Send>(
     let ended: Vec<Result<Vec<Record<T>>, String>> = std::thread::scope(|scope| {
         let (shared, step) = (&shared, &step);
         let sessions: Vec<_> = (0..plan.sessions as u64)
-            .map(|at| scope.spawn(move || session(site, plan, refusals, step, shared, at)))
+            .map(|at| scope.spawn(move || session(site, plan, rejections, step, shared, at)))
             .collect();
         let struck = strike(site, plan, shared);
         shared.calm.store(true, Ordering::Relaxed);
@@ -171,7 +171,7 @@ fn strike(site: &Site, plan: &Plan, shared: &Shared) -> Result<(), String> {
 fn session<T: Default>(
     site: &Site,
     plan: &Plan,
-    refusals: &[&str],
+    rejections: &[&str],
     step: &(impl Fn(&mut Client<'_>, &mut T) -> Result<(), WireError> + Sync),
     shared: &Shared,
     at: u64,
@@ -182,7 +182,7 @@ fn session<T: Default>(
     };
     let random = StdRng::seed_from_u64(plan.seed.wrapping_add(at));
     let wire = site.connect().map_err(fault)?;
-    let mut client = Client { wire, shared, refusals, level: plan.level, reads_only: false, random };
+    let mut client = Client { wire, shared, rejections, level: plan.level, reads_only: false, random };
     let mut records = Vec::new();
     let now = || u64::try_from(shared.began.elapsed().as_nanos()).unwrap_or(u64::MAX);
     while !shared.failed.load(Ordering::Relaxed)
@@ -218,20 +218,20 @@ impl Client<'_> {
         let begin = format!("BEGIN ISOLATION LEVEL {}{access}", self.level.sql());
         if let Err(error) = self.run(&begin).and_then(|()| steps(self)) {
             return match self.read(&error) {
-                Refusal::Again => self.roll_back(),
-                Refusal::Gone => Ok((Outcome::Aborted, Connection::Lost)),
-                Refusal::Fault => Err(error),
+                ErrorClass::Retry => self.roll_back(),
+                ErrorClass::Gone => Ok((Outcome::Aborted, Connection::Lost)),
+                ErrorClass::Fault => Err(error),
             };
         }
         match self.wire.simple("COMMIT") {
-            Ok(answers) if answers.iter().any(|answer| answer.tag == "COMMIT") => {
+            Ok(results) if results.iter().any(|result| result.tag == "COMMIT") => {
                 Ok((Outcome::Committed, Connection::Kept))
             }
-            Ok(_) => Err(WireError::Protocol("COMMIT was answered with something else".into())),
+            Ok(_) => Err(WireError::Protocol("COMMIT returned another command tag".into())),
             Err(error) => match self.read(&error) {
-                Refusal::Again => Ok((Outcome::Aborted, Connection::Kept)),
-                Refusal::Gone => Ok((Outcome::Open, Connection::Lost)),
-                Refusal::Fault => Err(error),
+                ErrorClass::Retry => Ok((Outcome::Aborted, Connection::Kept)),
+                ErrorClass::Gone => Ok((Outcome::Open, Connection::Lost)),
+                ErrorClass::Fault => Err(error),
             },
         }
     }
@@ -239,15 +239,15 @@ impl Client<'_> {
     fn roll_back(&mut self) -> Result<(Outcome, Connection), WireError> {
         match self.run("ROLLBACK") {
             Ok(()) => Ok((Outcome::Aborted, Connection::Kept)),
-            Err(error) if refusal(&error) == Refusal::Gone => Ok((Outcome::Aborted, Connection::Lost)),
+            Err(error) if classify(&error) == ErrorClass::Gone => Ok((Outcome::Aborted, Connection::Lost)),
             Err(error) => Err(error),
         }
     }
 
-    fn read(&self, error: &WireError) -> Refusal {
+    fn read(&self, error: &WireError) -> ErrorClass {
         match error.sqlstate() {
-            Some(code) if self.refusals.contains(&code) => Refusal::Again,
-            _ => refusal(error),
+            Some(code) if self.rejections.contains(&code) => ErrorClass::Retry,
+            _ => classify(error),
         }
     }
 }

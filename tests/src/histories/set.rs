@@ -1,5 +1,5 @@
-//! A set that grows by pairs: each acknowledged pair is there once and wholly, whether it is looked for in the table or
-//! in its index, at the end and by everybody who begins after the answer.
+//! A set that grows by pairs: each acknowledged pair is there once and wholly, whether it is looked for in the table or in its
+//! index, at the end and by everybody who begins after the response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use super::{Plan, Round};
 const CHUNK: u64 = 32;
 
 #[derive(Clone, Debug)]
-enum Sight {
+enum Observation {
     Added {
         pair: u64,
     },
@@ -25,7 +25,7 @@ enum Sight {
     },
 }
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_set")?;
@@ -41,7 +41,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
         let by_index = numbers(&mut wire, "SELECT pair FROM history_set WHERE chunk >= 0 ORDER BY chunk")?;
         Ok([("table", by_table), ("index", by_index)])
     });
-    let mut anomalies = judge(&records);
+    let mut anomalies = check(&records);
     for (place, rows) in ends.map_err(|error| format!("reading the set: {error}"))? {
         let halves = count(rows);
         anomalies.extend(missing(&records, &halves, place));
@@ -49,10 +49,10 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     Ok(Round::new(&records, anomalies))
 }
 
-fn transaction(client: &mut Client<'_>, sights: &mut Vec<Sight>) -> Result<(), WireError> {
+fn transaction(client: &mut Client<'_>, observations: &mut Vec<Observation>) -> Result<(), WireError> {
     if client.writes(0.6) {
         let pair = client.number();
-        sights.push(Sight::Added { pair });
+        observations.push(Observation::Added { pair });
         for half in 0..2 {
             client.run(&format!("INSERT INTO history_set VALUES ({half}, {pair}, {})", pair / CHUNK))?;
         }
@@ -61,7 +61,7 @@ fn transaction(client: &mut Client<'_>, sights: &mut Vec<Sight>) -> Result<(), W
     let newest = client.next_number() / CHUNK;
     let chunk = newest.saturating_sub(client.random.random_range(0..2));
     let halves = count(client.rows(&format!("SELECT pair FROM history_set WHERE chunk = {chunk}"))?);
-    sights.push(Sight::Read { chunk, halves });
+    observations.push(Observation::Read { chunk, halves });
     Ok(())
 }
 
@@ -72,19 +72,19 @@ fn count(rows: Vec<Vec<Option<u64>>>) -> BTreeMap<u64, usize> {
 }
 
 /// What every reader must and must not have seen.
-fn judge(records: &[Record<Vec<Sight>>]) -> Vec<String> {
-    let mut chunks: BTreeMap<u64, Vec<(u64, &Record<Vec<Sight>>)>> = BTreeMap::new();
+fn check(records: &[Record<Vec<Observation>>]) -> Vec<String> {
+    let mut chunks: BTreeMap<u64, Vec<(u64, &Record<Vec<Observation>>)>> = BTreeMap::new();
     for record in records {
-        for sight in &record.seen {
-            if let Sight::Added { pair } = sight {
+        for observation in &record.seen {
+            if let Observation::Added { pair } = observation {
                 chunks.entry(pair / CHUNK).or_default().push((*pair, record));
             }
         }
     }
     let mut anomalies = Vec::new();
     for reader in records {
-        for sight in &reader.seen {
-            let Sight::Read { chunk, halves } = sight else { continue };
+        for observation in &reader.seen {
+            let Observation::Read { chunk, halves } = observation else { continue };
             for (pair, writer) in chunks.get(chunk).into_iter().flatten() {
                 let seen = halves.get(pair).copied().unwrap_or_default();
                 let is_due = writer.outcome == Outcome::Committed && writer.ended < reader.began;
@@ -104,12 +104,12 @@ fn judge(records: &[Record<Vec<Sight>>]) -> Vec<String> {
 }
 
 /// At the end the set holds what was committed, and of the open pairs what it likes, wholly.
-fn missing(records: &[Record<Vec<Sight>>], halves: &BTreeMap<u64, usize>, place: &str) -> Vec<String> {
+fn missing(records: &[Record<Vec<Observation>>], halves: &BTreeMap<u64, usize>, place: &str) -> Vec<String> {
     let mut strangers: BTreeSet<u64> = halves.keys().copied().collect();
     let mut anomalies = Vec::new();
     for record in records {
-        for sight in &record.seen {
-            let Sight::Added { pair } = sight else { continue };
+        for observation in &record.seen {
+            let Observation::Added { pair } = observation else { continue };
             strangers.remove(pair);
             let there = halves.get(pair).copied().unwrap_or_default();
             let is_right = match record.outcome {
@@ -132,19 +132,21 @@ fn missing(records: &[Record<Vec<Sight>>], halves: &BTreeMap<u64, usize>, place:
 mod tests {
     use super::*;
 
-    fn record(sight: Sight, outcome: Outcome, began: u64) -> Record<Vec<Sight>> {
-        Record { seen: vec![sight], outcome, began, ended: began + 10 }
+    fn record(observation: Observation, outcome: Outcome, began: u64) -> Record<Vec<Observation>> {
+        Record { seen: vec![observation], outcome, began, ended: began + 10 }
     }
 
     #[test]
-    fn halves_and_lost_pairs_are_told() {
-        let read =
-            |halves: &[(u64, usize)]| Sight::Read { chunk: 0, halves: halves.iter().copied().collect() };
-        let added = record(Sight::Added { pair: 3 }, Outcome::Committed, 0);
-        let at = |sight, began| vec![added.clone(), record(sight, Outcome::Committed, began)];
-        assert!(judge(&at(read(&[(3, 2)]), 20)).is_empty() && judge(&at(read(&[]), 5)).is_empty());
-        assert_eq!(judge(&at(read(&[]), 20)).len(), 1);
-        assert_eq!(judge(&at(read(&[(3, 1)]), 5)).len(), 1);
+    fn halves_and_lost_pairs_are_reported() {
+        let read = |halves: &[(u64, usize)]| Observation::Read {
+            chunk: 0,
+            halves: halves.iter().copied().collect(),
+        };
+        let added = record(Observation::Added { pair: 3 }, Outcome::Committed, 0);
+        let at = |observation, began| vec![added.clone(), record(observation, Outcome::Committed, began)];
+        assert!(check(&at(read(&[(3, 2)]), 20)).is_empty() && check(&at(read(&[]), 5)).is_empty());
+        assert_eq!(check(&at(read(&[]), 20)).len(), 1);
+        assert_eq!(check(&at(read(&[(3, 1)]), 5)).len(), 1);
         assert!(missing(std::slice::from_ref(&added), &BTreeMap::from([(3, 2)]), "table").is_empty());
         assert_eq!(missing(std::slice::from_ref(&added), &BTreeMap::new(), "table").len(), 1);
         assert_eq!(missing(&[added], &BTreeMap::from([(3, 2), (4, 2)]), "table").len(), 1);

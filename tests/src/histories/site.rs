@@ -9,13 +9,13 @@ use launcher::node::Node;
 use launcher::wire::{Target, Wire, WireError};
 use launcher::{LaunchError, Server};
 
-use super::partition::{self, Shape, Sight};
-use crate::refusal::{Refusal, refusal};
+use super::partition::{self, Observation, Shape};
+use crate::classify::{ErrorClass, classify};
 
-/// How long a client waits for an answer before it takes the server for hanging.
-const ANSWER_LIMIT: Duration = Duration::from_secs(60);
+/// How long a client waits for a response before it takes the server for hanging.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a server may take to come back.
-const RESTART_LIMIT: Duration = Duration::from_secs(60);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a killed node of a cluster stays away: the others have to go on without it.
 const AWAY: Duration = Duration::from_millis(1500);
 
@@ -27,11 +27,11 @@ pub enum Fault {
     Partition(Shape),
 }
 
-/// A server whose address changes when it is started again, or the nodes of a cluster.
+/// A server whose address changes when it is restarted, or the nodes of a cluster.
 pub struct Site {
     targets: Mutex<Vec<Target>>,
     /// Counts the attempts to connect, which go round the targets.
-    turn: AtomicUsize,
+    iteration: AtomicUsize,
     own: Mutex<Own>,
 }
 
@@ -45,7 +45,7 @@ enum Own {
 struct Struck {
     cluster: Cluster,
     kills: usize,
-    cuts: Vec<Sight>,
+    cuts: Vec<Observation>,
     /// What nodes had counted when they were killed.
     earlier_follower_reads: u64,
 }
@@ -62,9 +62,9 @@ impl Site {
         Ok(Site::new(vec![server.target.clone()], Own::Server(node, server)))
     }
 
-    /// Founds a cluster of our own.
-    pub fn found(mut cluster: Cluster) -> Result<Site, LaunchError> {
-        cluster.found()?;
+    /// Bootstraps a cluster of our own.
+    pub fn bootstrap(mut cluster: Cluster) -> Result<Site, LaunchError> {
+        cluster.bootstrap()?;
         let targets = cluster.targets();
         Ok(Site::new(
             targets,
@@ -73,7 +73,7 @@ impl Site {
     }
 
     fn new(targets: Vec<Target>, own: Own) -> Site {
-        Site { targets: Mutex::new(targets), turn: AtomicUsize::new(0), own: Mutex::new(own) }
+        Site { targets: Mutex::new(targets), iteration: AtomicUsize::new(0), own: Mutex::new(own) }
     }
 
     /// Whether there are several nodes to connect to.
@@ -91,8 +91,8 @@ impl Site {
             }
             (Own::Cluster(struck), Fault::Kill) => struck.kill()?,
             (Own::Cluster(Struck { cluster, cuts, .. }), Fault::Partition(shape)) => {
-                let turn = cuts.iter().filter(|sight| sight.shape == shape).count();
-                cuts.push(partition::strike(cluster, shape, turn)?);
+                let iteration = cuts.iter().filter(|observation| observation.shape == shape).count();
+                cuts.push(partition::strike(cluster, shape, iteration)?);
             }
             (Own::Nothing, _) => return Err("only a server of our own can be struck".into()),
             (Own::Server(..), Fault::Partition(_)) => return Err("only a cluster can be cut apart".into()),
@@ -101,7 +101,7 @@ impl Site {
     }
 
     /// What the clients met during each cut so far.
-    pub fn cuts(&self) -> Vec<Sight> {
+    pub fn cuts(&self) -> Vec<Observation> {
         match &*held(&self.own) {
             Own::Cluster(struck) => struck.cuts.clone(),
             Own::Nothing | Own::Server(..) => Vec::new(),
@@ -116,33 +116,33 @@ impl Site {
         }
     }
 
-    /// Connects to the next node that takes a client, and waits for a server that is being started again.
+    /// Connects to the next node that takes a client, and waits for a server that is being restarted.
     pub fn connect(&self) -> Result<Wire, WireError> {
         let began = Instant::now();
-        let mut turn = self.turn.fetch_add(1, Ordering::Relaxed);
+        let mut iteration = self.iteration.fetch_add(1, Ordering::Relaxed);
         loop {
             let targets = held(&self.targets).clone();
-            match Wire::connect(&targets[turn % targets.len()], ANSWER_LIMIT) {
-                Err(error) if refusal(&error) == Refusal::Gone && began.elapsed() < RESTART_LIMIT => {
+            match Wire::connect(&targets[iteration % targets.len()], RESPONSE_TIMEOUT) {
+                Err(error) if classify(&error) == ErrorClass::Gone && began.elapsed() < RESTART_TIMEOUT => {
                     std::thread::sleep(Duration::from_millis(10));
                 }
                 other => return other,
             }
-            turn += 1;
+            iteration += 1;
         }
     }
 }
 
 impl Struck {
     fn kill(&mut self) -> Result<(), LaunchError> {
-        let leader = self.cluster.wait_whole()?;
+        let leader = self.cluster.wait_healthy()?;
         let victim = if self.kills % 3 == 2 { self.cluster.next(leader) } else { leader };
         self.kills += 1;
         self.earlier_follower_reads += self.cluster.metrics(victim)?.count(FOLLOWER_READS)?;
         self.cluster.kill(victim)?;
         std::thread::sleep(AWAY);
         self.cluster.start(victim)?;
-        self.cluster.wait_whole().map(drop)
+        self.cluster.wait_healthy().map(drop)
     }
 }
 

@@ -3,7 +3,7 @@
 use launcher::wire::WireError;
 use rand::Rng;
 
-use super::judge::{Op, add_finals, judge, lost};
+use super::check::{Op, add_finals, check, lost};
 use super::sessions::{Client, numbers, run};
 use super::site::Site;
 use super::{Plan, Round};
@@ -14,21 +14,21 @@ const ACTIVE: u64 = 8;
 const RETIRE: u64 = 100;
 /// Two made the same table, or gave the same place in a list; or somebody made a table and took it back, or
 /// reads one that is not made yet.
-const REFUSALS: [&str; 3] = ["23505", "42P07", "42P01"];
+const REJECTIONS: [&str; 3] = ["23505", "42P07", "42P01"];
 
-/// Runs and judges.
+/// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
     let schema = site.connect().and_then(|mut wire| {
         wire.simple("DROP SCHEMA IF EXISTS history_tables CASCADE")?;
         wire.simple("CREATE SCHEMA history_tables")
     });
     schema.map_err(|error| format!("making the schema: {error}"))?;
-    let mut transactions = run(site, plan, &REFUSALS, transaction)?;
+    let mut transactions = run(site, plan, &REJECTIONS, transaction)?;
     let counts = Round::new(&transactions, Vec::new());
     let finals = all(site).map_err(|error| format!("reading the tables: {error}"))?;
     let mut anomalies = lost(&transactions, &finals);
     add_finals(&mut transactions, finals);
-    anomalies.extend(judge(&transactions, adya::Workload::ListAppend, plan.level));
+    anomalies.extend(check(&transactions, adya::Workload::ListAppend, plan.level));
     Ok(Round { anomalies, ..counts })
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use launcher::wire::{Target, Wire, WireError};
 
 use super::worker::{End, ended};
-use super::{ANSWER_LIMIT, Tally, Verdict};
+use super::{RESPONSE_TIMEOUT, Stats, Verdict};
 
 /// Rows of one batch.
 const ROWS: i64 = 30_000;
@@ -17,7 +17,7 @@ const BATCHES: i64 = 5;
 pub(super) const TABLE: &str =
     "CREATE TABLE bank_bulk (batch int, n int, filler text NOT NULL, PRIMARY KEY (batch, n))";
 
-/// A statement that was sent and not answered.
+/// A statement that was sent and not acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Sent {
     Batch,
@@ -34,9 +34,9 @@ pub struct Bulk {
     pub(super) changes_store: bool,
 }
 
-pub(super) fn run(state: &mut Bulk, target: &Target, stop: &AtomicBool) -> Result<Tally, String> {
-    let mut tally = Tally::default();
-    let Ok(mut wire) = Wire::connect(target, ANSWER_LIMIT) else { return Ok(tally) };
+pub(super) fn run(state: &mut Bulk, target: &Target, stop: &AtomicBool) -> Result<Stats, String> {
+    let mut stats = Stats::default();
+    let Ok(mut wire) = Wire::connect(target, RESPONSE_TIMEOUT) else { return Ok(stats) };
     while !stop.load(Ordering::SeqCst) {
         let truncates = state.next - state.first >= BATCHES;
         let sql = match truncates {
@@ -55,19 +55,19 @@ pub(super) fn run(state: &mut Bulk, target: &Target, stop: &AtomicBool) -> Resul
         match end.map_err(|error| format!("{sql}: {error}"))? {
             End::Done if truncates => state.first = state.next,
             End::Done => state.next += 1,
-            End::Again => {
-                tally.retried += 1;
+            End::Retry => {
+                stats.retried += 1;
                 continue;
             }
             End::Gone { .. } => {
                 state.open = Some(if truncates { Sent::Truncate } else { Sent::Batch });
-                tally.open += 1;
-                return Ok(tally);
+                stats.open += 1;
+                return Ok(stats);
             }
         }
-        tally.acknowledged += 1;
+        stats.acknowledged += 1;
     }
-    Ok(tally)
+    Ok(stats)
 }
 
 /// Every acknowledged batch is there wholly, the open one wholly or not at all.

@@ -3,7 +3,7 @@
 use super::bulk::Bulk;
 use super::prepared::Slots;
 
-/// A commit that was sent and not answered: after the crash it is there or it is not.
+/// A commit that was sent and not acknowledged: after the crash it is there or it is not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Open {
     /// One more on the counter.
@@ -21,7 +21,7 @@ pub struct Worker {
     pub seq: i64,
     /// Lines up to here were verified and deleted.
     pub forgotten: i64,
-    /// The commit whose answer never came, if any.
+    /// The commit whose response never came, if any.
     pub open: Option<Open>,
 }
 

@@ -1,8 +1,8 @@
 //! Transfers at a set pace through all nodes of a cluster, by clients that outlive the loss of their connection.
 //!
-//! Each client has a home among the nodes. When it loses its connection it makes a new one and sends the same line of
-//! the ledger again. If the commit whose answer never came has happened, the ledger's key refuses the line: so every
-//! doubt is settled, and [`super::verify`] can demand every line at the end.
+//! Each client has a home among the nodes. When it loses its connection it makes a new one and sends the same line of the
+//! ledger again. If the commit whose response never came has happened, the ledger's key rejects the line: so every unknown
+//! outcome is resolved, and [`super::verify`] can demand every line at the end.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,24 +13,24 @@ use rand::Rng;
 
 use super::worker::transfer_steps;
 use super::{ACCOUNTS, Open, Worker};
-use crate::refusal::{Refusal, is_timeout, refusal};
+use crate::classify::{ErrorClass, classify, is_timeout};
 
-/// How long a log-in may take: more than a node without a leader lets a client wait.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+/// How long a login may take: more than a node without a leader lets a client wait.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a statement may take: clients of a stopped node wait until it goes on.
-const ANSWER_LIMIT: Duration = Duration::from_secs(300);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Between two attempts to connect.
 const PAUSE: Duration = Duration::from_millis(10);
 const UNIQUE_VIOLATION: &str = "23505";
 
-/// Where a client turns first when it has lost its connection; if that fails it goes round all addresses.
+/// Where a client reconnects first when it has lost its connection; if that fails it goes round all addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reconnect {
     Same,
     Next,
 }
 
-/// An acknowledged transfer: when its BEGIN was sent and when its COMMIT was answered.
+/// An acknowledged transfer: when its BEGIN was sent and when its COMMIT was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Commit {
     pub client: usize,
@@ -43,21 +43,21 @@ pub struct Commit {
 /// What the clients have met so far.
 #[derive(Debug, Default)]
 pub struct Seen {
-    /// In the order of their answers.
+    /// In the order of their responses.
     pub commits: Vec<Commit>,
     /// Connections that ended.
     pub lost: u64,
-    /// Those of them that ended after BEGIN was answered.
+    /// Those of them that ended after BEGIN was acknowledged.
     pub interrupted: u64,
     /// Those of them that ended after COMMIT was sent.
     pub in_doubt: u64,
-    /// The error of each transfer that failed although its client had connected anew once.
+    /// The error of each transfer that failed although its client had reconnected once.
     pub failed: Vec<String>,
     /// Errors that no client should get.
     pub unexpected: Vec<String>,
 }
 
-/// What the clients share with the rig.
+/// What the clients share with the harness.
 #[derive(Debug)]
 pub struct Paced {
     targets: Vec<Target>,
@@ -173,14 +173,16 @@ impl Client<'_> {
             seen.in_doubt += 1;
             self.state.open = Some(Open::Transfer);
         }
-        // The port of a stopped node takes connections and does not answer.
+        // The port of a stopped node takes connections and does not respond.
         let is_stopped_node = stage == Stage::Connecting && is_timeout(error);
-        if matches!(error, WireError::Protocol(_)) || (refusal(error) == Refusal::Fault && !is_stopped_node) {
+        if matches!(error, WireError::Protocol(_))
+            || (classify(error) == ErrorClass::Fault && !is_stopped_node)
+        {
             seen.unexpected.push(format!("node {}, {stage:?}: {error}", self.at + 1));
         }
     }
 
-    /// Sends the transfer over one connection, again if the server asks for that.
+    /// Sends the transfer over one connection, and retries after a retryable error.
     fn attempt(&mut self) -> Result<(), (Stage, WireError)> {
         let wire = match &mut self.wire {
             Some(wire) => wire,
@@ -200,7 +202,7 @@ impl Client<'_> {
                     roll_back(wire)?;
                     break;
                 }
-                Err((_, error)) if refusal(&error) == Refusal::Again => roll_back(wire)?,
+                Err((_, error)) if classify(&error) == ErrorClass::Retry => roll_back(wire)?,
                 Err(lost) => return Err(lost),
             }
         }
@@ -211,8 +213,8 @@ impl Client<'_> {
 }
 
 fn connect(target: &Target) -> Result<Wire, WireError> {
-    let mut wire = Wire::connect(target, CONNECT_LIMIT)?;
-    wire.set_timeout(ANSWER_LIMIT)?;
+    let mut wire = Wire::connect(target, CONNECT_TIMEOUT)?;
+    wire.set_timeout(RESPONSE_TIMEOUT)?;
     Ok(wire)
 }
 
@@ -226,8 +228,8 @@ fn send(wire: &mut Wire, id: usize, seq: i64) -> Result<(), (Stage, WireError)> 
         wire.simple(step).map_err(|error| (if at == 0 { Stage::Begin } else { Stage::Changes }, error))?;
     }
     match wire.simple("COMMIT") {
-        Ok(answers) if answers.iter().any(|answer| answer.tag == "COMMIT") => Ok(()),
-        Ok(_) => Err((Stage::Commit, WireError::Protocol("COMMIT was answered with something else".into()))),
+        Ok(results) if results.iter().any(|result| result.tag == "COMMIT") => Ok(()),
+        Ok(_) => Err((Stage::Commit, WireError::Protocol("COMMIT returned another command tag".into()))),
         Err(error) => Err((Stage::Commit, error)),
     }
 }

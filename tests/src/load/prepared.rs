@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use launcher::wire::{Target, Wire, WireError};
 use rand::Rng;
 
-use super::worker::{End, again_after_rollback, ended};
-use super::{ANSWER_LIMIT, Tally, Verdict};
+use super::worker::{End, ended, retry_after_rollback};
+use super::{RESPONSE_TIMEOUT, Stats, Verdict};
 
 const SLOTS: usize = 24;
 
@@ -16,7 +16,7 @@ pub(super) const TABLE: &str = "CREATE TABLE bank_slot (id int PRIMARY KEY, n bi
 
 /// How a prepared transaction is ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Resolution {
     Commit,
     Rollback,
 }
@@ -25,11 +25,11 @@ enum Way {
 enum State {
     #[default]
     Free,
-    /// PREPARE TRANSACTION was sent and not answered.
+    /// PREPARE TRANSACTION was sent and not acknowledged.
     Preparing,
     Prepared,
-    /// The end was sent and not answered.
-    Ending(Way),
+    /// The end was sent and not acknowledged.
+    Ending(Resolution),
 }
 
 /// What the client knows of a slot: its acknowledged value and the transaction that holds it.
@@ -48,33 +48,38 @@ pub(super) fn fill(wire: &mut Wire) -> Result<(), WireError> {
         .map(drop)
 }
 
-pub(super) fn run(slots: &mut Slots, target: &Target, stop: &AtomicBool) -> Result<Tally, String> {
-    let mut tally = Tally::default();
-    let Ok(mut wire) = Wire::connect(target, ANSWER_LIMIT) else { return Ok(tally) };
+pub(super) fn run(slots: &mut Slots, target: &Target, stop: &AtomicBool) -> Result<Stats, String> {
+    let mut stats = Stats::default();
+    let Ok(mut wire) = Wire::connect(target, RESPONSE_TIMEOUT) else { return Ok(stats) };
     let mut rng = rand::rng();
     while !stop.load(Ordering::SeqCst) {
         let id = rng.random_range(0..SLOTS);
         let slot = &mut slots.0[id];
         let end = match slot.state {
             State::Free => prepare(&mut wire, id, slot),
-            _ => end(&mut wire, id, slot, if rng.random_bool(0.5) { Way::Commit } else { Way::Rollback }),
+            _ => end(
+                &mut wire,
+                id,
+                slot,
+                if rng.random_bool(0.5) { Resolution::Commit } else { Resolution::Rollback },
+            ),
         };
         match end.map_err(|error| format!("slot {id}: {error}"))? {
-            End::Done => tally.acknowledged += 1,
-            End::Again => tally.retried += 1,
+            End::Done => stats.acknowledged += 1,
+            End::Retry => stats.retried += 1,
             End::Gone { commit_sent } => {
-                tally.open += u64::from(commit_sent);
+                stats.open += u64::from(commit_sent);
                 break;
             }
         }
     }
-    Ok(tally)
+    Ok(stats)
 }
 
 fn prepare(wire: &mut Wire, id: usize, slot: &mut Slot) -> Result<End, String> {
     for sql in ["BEGIN".to_owned(), format!("UPDATE bank_slot SET n = n + 1 WHERE id = {id}")] {
         if let Err(error) = wire.simple(&sql) {
-            return again_after_rollback(ended(error, false)?, wire);
+            return retry_after_rollback(ended(error, false)?, wire);
         }
     }
     slot.state = State::Preparing;
@@ -84,29 +89,29 @@ fn prepare(wire: &mut Wire, id: usize, slot: &mut Slot) -> Result<End, String> {
     match end {
         End::Done => slot.state = State::Prepared,
         // It was rolled back instead.
-        End::Again => slot.state = State::Free,
+        End::Retry => slot.state = State::Free,
         End::Gone { .. } => {}
     }
     Ok(end)
 }
 
-fn end(wire: &mut Wire, id: usize, slot: &mut Slot, way: Way) -> Result<End, String> {
-    slot.state = State::Ending(way);
-    let verb = if way == Way::Commit { "COMMIT" } else { "ROLLBACK" };
+fn end(wire: &mut Wire, id: usize, slot: &mut Slot, resolution: Resolution) -> Result<End, String> {
+    slot.state = State::Ending(resolution);
+    let verb = if resolution == Resolution::Commit { "COMMIT" } else { "ROLLBACK" };
     match wire.simple(&format!("{verb} PREPARED 'slot {id}'")) {
-        Ok(_) => slot.is_ended(way),
+        Ok(_) => slot.is_ended(resolution),
         Err(error) => return ended(error, true),
     }
     Ok(End::Done)
 }
 
 impl Slot {
-    fn is_ended(&mut self, way: Way) {
-        self.value += i64::from(way == Way::Commit);
+    fn is_ended(&mut self, resolution: Resolution) {
+        self.value += i64::from(resolution == Resolution::Commit);
         self.state = State::Free;
     }
 
-    /// Takes note of whether the transaction is there after a crash; answers whether that may be.
+    /// Takes note of whether the transaction is there after a crash; returns whether that may be.
     fn settle(&mut self, is_there: bool) -> bool {
         let may_be = match self.state {
             State::Free => !is_there,
@@ -114,7 +119,7 @@ impl Slot {
             State::Preparing | State::Ending(_) => true,
         };
         match (self.state, is_there) {
-            (State::Ending(way), false) => self.is_ended(way),
+            (State::Ending(resolution), false) => self.is_ended(resolution),
             (_, true) => self.state = State::Prepared,
             (_, false) => self.state = State::Free,
         }
@@ -124,8 +129,8 @@ impl Slot {
 
 /// Every prepared transaction is there, none that was ended, each with its lock and nobody else with one.
 pub(super) fn check(wire: &mut Wire, slots: &mut Slots, verdict: &mut Verdict) -> Result<(), WireError> {
-    let answer = wire.simple("SELECT gid FROM pg_prepared_xacts")?.pop().unwrap_or_default();
-    let there: BTreeSet<String> = answer.rows.into_iter().flatten().flatten().collect();
+    let result = wire.simple("SELECT gid FROM pg_prepared_xacts")?.pop().unwrap_or_default();
+    let there: BTreeSet<String> = result.rows.into_iter().flatten().flatten().collect();
     verdict.prepared = there.len();
     for (id, slot) in slots.0.iter_mut().enumerate() {
         let known = *slot;
@@ -150,13 +155,15 @@ pub(super) fn check(wire: &mut Wire, slots: &mut Slots, verdict: &mut Verdict) -
     Ok(())
 }
 
-/// Ends what is still prepared, by turns this way and that, and looks at the result; answers how many there were.
+/// Ends what is still prepared, alternately by commit and by rollback, and looks at the result; returns how many there were.
 pub fn end_all(target: &Target, slots: &mut Slots) -> Result<usize, String> {
-    let mut wire = Wire::connect(target, ANSWER_LIMIT).map_err(|error| error.to_string())?;
+    let mut wire = Wire::connect(target, RESPONSE_TIMEOUT).map_err(|error| error.to_string())?;
     let prepared = slots.0.iter_mut().enumerate().filter(|(_, slot)| slot.state == State::Prepared);
     let mut count = 0;
-    for ((id, slot), way) in prepared.zip([Way::Commit, Way::Rollback].into_iter().cycle()) {
-        match end(&mut wire, id, slot, way)? {
+    for ((id, slot), resolution) in
+        prepared.zip([Resolution::Commit, Resolution::Rollback].into_iter().cycle())
+    {
+        match end(&mut wire, id, slot, resolution)? {
             End::Done => count += 1,
             _ => return Err(format!("slot {id}: cannot be ended")),
         }

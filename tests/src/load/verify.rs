@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use launcher::wire::{Target, Wire, WireError};
 use rand::Rng;
 
-use super::{ACCOUNTS, ANSWER_LIMIT, Memory, Open, START_BALANCE};
+use super::{ACCOUNTS, Memory, Open, RESPONSE_TIMEOUT, START_BALANCE};
 
 /// Accounts whose ledger lines are also read through the index, each time.
 const INDEX_PROBES: usize = 8;
@@ -13,7 +13,7 @@ const INDEX_PROBES: usize = 8;
 /// What was found. Empty `faults` is the only good result.
 #[derive(Debug, Default)]
 pub struct Verdict {
-    /// Each broken promise in a sentence.
+    /// Each violated guarantee in a sentence.
     pub faults: Vec<String>,
     /// Open commits that turned out to be there.
     pub open_kept: u64,
@@ -31,9 +31,9 @@ struct Line {
     amount: i64,
 }
 
-/// Checks every promise and settles the open commits in `memory`.
+/// Checks every guarantee and settles the open commits in `memory`.
 pub fn verify(target: &Target, memory: &mut Memory) -> Result<Verdict, WireError> {
-    let mut wire = Wire::connect(target, ANSWER_LIMIT)?;
+    let mut wire = Wire::connect(target, RESPONSE_TIMEOUT)?;
     let mut verdict = Verdict::default();
     let counters = pairs(&mut wire, "SELECT id, n FROM bank_counter")?;
     let lines = ledger(&mut wire)?;
@@ -51,7 +51,7 @@ pub fn verify(target: &Target, memory: &mut Memory) -> Result<Verdict, WireError
 
 /// Deletes the verified ledger and sets the balances back, in one transaction, so that long runs stay small.
 pub fn forget_ledger(target: &Target, memory: &mut Memory) -> Result<(), WireError> {
-    let mut wire = Wire::connect(target, ANSWER_LIMIT)?;
+    let mut wire = Wire::connect(target, RESPONSE_TIMEOUT)?;
     wire.simple("BEGIN")?;
     wire.simple("DELETE FROM bank_ledger")?;
     wire.simple(&format!("UPDATE bank_account SET balance = {START_BALANCE}"))?;
@@ -164,8 +164,8 @@ pub(super) fn pairs(wire: &mut Wire, sql: &str) -> Result<BTreeMap<i64, i64>, Wi
 
 /// Rows of integers, each as wide as its column list.
 fn numbers(wire: &mut Wire, sql: &str) -> Result<Vec<Vec<i64>>, WireError> {
-    let answer = wire.simple(sql)?.pop().unwrap_or_default();
-    let width = answer.columns.as_ref().map_or(0, Vec::len);
+    let result = wire.simple(sql)?.pop().unwrap_or_default();
+    let width = result.columns.as_ref().map_or(0, Vec::len);
     let wrong = || WireError::Protocol(format!("{sql}: a row that is not {width} integers"));
     let number =
         |value: &Option<String>| value.as_deref().and_then(|text| text.parse().ok()).ok_or_else(wrong);
@@ -175,5 +175,5 @@ fn numbers(wire: &mut Wire, sql: &str) -> Result<Vec<Vec<i64>>, WireError> {
         }
         row.iter().map(number).collect()
     };
-    answer.rows.iter().map(row).collect()
+    result.rows.iter().map(row).collect()
 }

@@ -96,8 +96,8 @@ impl Rows {
             let rank = dice.skewed(self.count / 7, 3);
             let mut link = Dice::of("link", rank);
             let start = ["https://www.", "https://", "http://"][link.skewed(3, 2) as usize];
-            let [host, folder, name] = [(); 3].map(|()| self.word(&mut link));
-            write!(out, "{start}{host}.example/{folder}/{name}/{rank}\t{}\t", hash("referrer", rank))?;
+            let [host, directory, name] = [(); 3].map(|()| self.word(&mut link));
+            write!(out, "{start}{host}.example/{directory}/{name}/{rank}\t{}\t", hash("referrer", rank))?;
         }
         if dice.percent(87) {
             out.push_str("\t0\t");

@@ -5,29 +5,29 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use bench::turns::statement;
+use bench::paired::statement;
 use launcher::cluster::Cluster;
 use launcher::wire::Target;
 use rand::Rng;
 use rand::rngs::StdRng;
 
 use super::CLIENTS;
-use super::tally::Tally;
+use super::stats::Stats;
 use crate::backups::hashes::Hashes;
-use crate::backups::schedule::{self, Kind, Moment};
+use crate::backups::schedule::{self, Kind, Timestamp};
 use crate::backups::store::Store;
-use crate::backups::{Rig, command, ledger, remove, timed};
+use crate::backups::{Harness, command, ledger, remove, timed};
 use crate::load::paced::Paced;
 
 pub(super) const ROUNDS_OF_A_LIFE: u32 = 5;
 /// The archive writes about once in this many seconds, so a kill within them meets any step of it.
-const ARCHIVE_TURN_SECONDS: f64 = 1.2;
+const ARCHIVE_INTERVAL_SECONDS: f64 = 1.2;
 /// Kills aim at this share of the time that the work took last; it is not equally long each time.
 const AIM: f64 = 0.9;
 /// After a start or a failover, commits and backups can bear a time that is this far ahead (docs/limits.md).
 const CLOCK_LEAD: Duration = Duration::from_secs(2);
 /// How long the bank may take to commit again after a kill.
-const RESUME_LIMIT: Duration = Duration::from_secs(120);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Seconds that each work took when it was last left alone.
 pub(super) struct Times {
@@ -37,12 +37,12 @@ pub(super) struct Times {
 }
 
 impl Times {
-    pub(super) fn measure(rig: &Rig, target: &Target, location: &str) -> Result<Times, String> {
+    pub(super) fn measure(harness: &Harness, target: &Target, location: &str) -> Result<Times, String> {
         let (_, full) = timed(|| schedule::backup(target, location, Kind::Full))?;
         let (_, incremental) = timed(|| schedule::backup(target, location, Kind::Incremental))?;
-        let data_dir = rig.path("trial");
+        let data_dir = harness.path("trial");
         let ((), restore) =
-            timed(|| command::succeed(&mut command::restore(rig, location, None, &data_dir)))?;
+            timed(|| command::succeed(&mut command::restore(harness, location, None, &data_dir)))?;
         remove(&data_dir)?;
         Ok(Times { full, incremental, restore })
     }
@@ -96,38 +96,38 @@ impl fmt::Display for Round {
     }
 }
 
-pub(super) struct Life<'a> {
-    pub rig: &'a Rig,
+pub(super) struct Incarnation<'a> {
+    pub harness: &'a Harness,
     /// From 0.
     pub number: u32,
     pub location: &'a str,
-    /// When a leader last went, or the cluster was founded.
+    /// When a leader last went, or the cluster was bootstrapped.
     pub leader_changed: Instant,
     pub load: &'a Paced,
     pub store: &'a mut Store,
     pub cluster: &'a mut Cluster,
     pub times: &'a mut Times,
     pub rng: &'a mut StdRng,
-    pub tally: &'a mut Tally,
+    pub stats: &'a mut Stats,
 }
 
-/// A moment that the store holds, and what a restore to it must show.
-struct Mark {
-    moment: Moment,
-    /// Commits that were acknowledged before this are older than the moment.
-    asked: Instant,
+/// A timestamp that the store holds, and what a restore to it must show.
+struct RestorePoint {
+    instant: Timestamp,
+    /// Commits that were acknowledged before this are older than the timestamp.
+    requested: Instant,
     hashes: Hashes,
 }
 
-impl Life<'_> {
-    /// Answers when all nodes were killed, if it came to that.
+impl Incarnation<'_> {
+    /// Returns when all nodes were killed, if it came to that.
     pub(super) fn play(mut self, rounds: u32) -> Result<Option<Instant>, String> {
         for at in 0..rounds {
             let round = self.round(at);
             let number = self.number * ROUNDS_OF_A_LIFE + at + 1;
             let context = |error| format!("round {number}, {round}: {error}");
             let is_inside = self.strike(round).map_err(context)?;
-            self.tally.count(round.to_string(), is_inside);
+            self.stats.count(round.to_string(), is_inside);
             if round.victim == Victim::AllNodes {
                 return Ok(Some(Instant::now()));
             }
@@ -137,8 +137,8 @@ impl Life<'_> {
 
     fn round(&mut self, at: u32) -> Round {
         let kind = if self.number % 3 == 2 { Kind::Incremental } else { Kind::Full };
-        let is_stores_turn = (self.number + at) % 2 == 1 && self.store.process().is_some();
-        let victim = if is_stores_turn { Victim::Store } else { Victim::Worker };
+        let targets_store = (self.number + at) % 2 == 1 && self.store.process().is_some();
+        let victim = if targets_store { Victim::Store } else { Victim::Worker };
         let (victim, work) = match at {
             0 => (victim, Work::FirstBackup),
             1 => (victim, Work::Restore),
@@ -150,23 +150,23 @@ impl Life<'_> {
         Round { victim, work }
     }
 
-    /// Plays a round and checks its end; answers whether the kill came before the end of the work.
+    /// Plays a round and checks its end; returns whether the kill came before the end of the work.
     fn strike(&mut self, Round { victim, work }: Round) -> Result<bool, String> {
-        let leader = self.cluster.wait_whole()?;
+        let leader = self.cluster.wait_healthy()?;
         let is_inside = match work {
             Work::Restore => return self.strike_restore(victim, leader),
             Work::FirstBackup => self.strike_first_backup(victim, leader)?,
             Work::Backup(kind) => self.strike_backup(victim, leader, kind)?,
             Work::Archive => {
-                self.pause_within(ARCHIVE_TURN_SECONDS);
+                self.pause_within(ARCHIVE_INTERVAL_SECONDS);
                 self.kill(victim, leader)?;
                 true
             }
         };
         if victim != Victim::AllNodes {
-            let mark = self.mark()?;
-            self.restore(&mark)?;
-            self.check(&mark)?;
+            let restore_point = self.restore_point()?;
+            self.restore(&restore_point)?;
+            self.check(&restore_point)?;
         }
         Ok(is_inside)
     }
@@ -203,8 +203,9 @@ impl Life<'_> {
     }
 
     fn strike_restore(&mut self, victim: Victim, leader: usize) -> Result<bool, String> {
-        let mark = self.mark()?;
-        let mut command = command::restore(self.rig, self.location, Some(&mark.moment), &self.restored());
+        let restore_point = self.restore_point()?;
+        let mut command =
+            command::restore(self.harness, self.location, Some(&restore_point.instant), &self.restored());
         let failed = |error: std::io::Error| format!("phantomdb restore: {error}");
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(failed)?;
         self.pause_within(self.times.restore * AIM);
@@ -217,16 +218,16 @@ impl Life<'_> {
         if !status.success() && !is_inside {
             return Err(format!("phantomdb restore ended with {status} before the kill"));
         }
-        // A kill between the last step and the exit leaves a whole directory, which a second restore rightly refuses.
-        let refusal = if status.success() { None } else { self.restore(&mark).err() };
-        match (self.check(&mark), refusal) {
-            (Ok(()), refusal) => Ok(is_inside && refusal.is_none()),
+        // A kill between the last step and the exit leaves a whole directory, which a second restore rightly rejects.
+        let classify = if status.success() { None } else { self.restore(&restore_point).err() };
+        match (self.check(&restore_point), classify) {
+            (Ok(()), classify) => Ok(is_inside && classify.is_none()),
             (Err(error), None) => Err(error),
-            (Err(error), Some(refusal)) => Err(format!("{refusal}\nand the directory as it is: {error}")),
+            (Err(error), Some(classify)) => Err(format!("{classify}\nand the directory as it is: {error}")),
         }
     }
 
-    /// Kills, and starts again unless all nodes are lost.
+    /// Kills the victim, and restarts it unless all nodes are lost.
     fn kill(&mut self, victim: Victim, leader: usize) -> Result<(), String> {
         match victim {
             Victim::Store => self.store.process().map_or(Ok(()), |s3| s3.outage()),
@@ -243,53 +244,57 @@ impl Life<'_> {
     }
 
     /// The present, once the bank commits again and the archive has reached it.
-    fn mark(&mut self) -> Result<Mark, String> {
+    fn restore_point(&mut self) -> Result<RestorePoint, String> {
         let target = self.leader()?;
         let (began, known) = (Instant::now(), self.load.seen().commits.len());
         while self.load.seen().commits.len() == known {
-            if began.elapsed() > RESUME_LIMIT {
-                return Err(format!("no transfer for {RESUME_LIMIT:?}"));
+            if began.elapsed() > RESUME_TIMEOUT {
+                return Err(format!("no transfer for {RESUME_TIMEOUT:?}"));
             }
             std::thread::sleep(Duration::from_millis(5));
         }
         std::thread::sleep(CLOCK_LEAD.saturating_sub(self.leader_changed.elapsed()));
-        let asked = Instant::now();
-        // The server cuts a moment to whole milliseconds.
+        let requested = Instant::now();
+        // The server cuts a timestamp to whole milliseconds.
         std::thread::sleep(Duration::from_millis(2));
-        let moment = Moment::now(&target)?;
-        let hashes = Hashes::at(&target, &moment)?;
-        schedule::wait_archive(&target, &moment)?;
-        Ok(Mark { moment, asked, hashes })
+        let instant = Timestamp::now(&target)?;
+        let hashes = Hashes::at(&target, &instant)?;
+        schedule::wait_archive(&target, &instant)?;
+        Ok(RestorePoint { instant, requested, hashes })
     }
 
-    fn restore(&mut self, mark: &Mark) -> Result<(), String> {
-        let mut restore = command::restore(self.rig, self.location, Some(&mark.moment), &self.restored());
+    fn restore(&mut self, restore_point: &RestorePoint) -> Result<(), String> {
+        let mut restore =
+            command::restore(self.harness, self.location, Some(&restore_point.instant), &self.restored());
         self.times.restore = timed(|| command::succeed(&mut restore))?.1;
         Ok(())
     }
 
-    /// Judges the store and the restored directory, which is then removed.
-    fn check(&self, mark: &Mark) -> Result<(), String> {
-        command::verify(self.rig, self.location)?;
-        let (server, _) = self.rig.start(&self.restored())?;
-        let context = |error| format!("restored to {}: {error}", mark.moment);
-        Hashes::now(&server.target)?.must_equal(&mark.hashes).map_err(context)?;
+    /// Checks the store and the restored directory, which is then removed.
+    fn check(&self, restore_point: &RestorePoint) -> Result<(), String> {
+        command::verify(self.harness, self.location)?;
+        let (server, _) = self.harness.start(&self.restored())?;
+        let context = |error| format!("restored to {}: {error}", restore_point.instant);
+        Hashes::now(&server.target)?.must_equal(&restore_point.hashes).map_err(context)?;
         let commits = self.load.seen().commits.clone();
         let restored = ledger::check(&server.target, CLIENTS, &commits).map_err(context)?;
-        if let Some(first) = restored.first_missing.filter(|first| *first < mark.asked) {
-            return Err(context(format!("a commit of {:?} before is missing", mark.asked - first)));
+        if let Some(first) = restored.first_missing.filter(|first| *first < restore_point.requested) {
+            return Err(context(format!(
+                "a commit of {:?} before is missing",
+                restore_point.requested - first
+            )));
         }
         drop(server);
         remove(&self.restored())
     }
 
     fn leader(&mut self) -> Result<Target, String> {
-        let leader = self.cluster.wait_whole()?;
+        let leader = self.cluster.wait_healthy()?;
         Ok(self.cluster.target(leader))
     }
 
     fn restored(&self) -> PathBuf {
-        self.rig.path("restored")
+        self.harness.path("restored")
     }
 
     fn pause_within(&mut self, seconds: f64) {

@@ -17,12 +17,12 @@ pub enum Kind {
 
 /// Transactions of some terminals.
 #[derive(Clone, Debug, Default)]
-pub struct Tally {
-    /// From the first attempt to the answer of the last, in microseconds.
+pub struct Stats {
+    /// From the first attempt to the response of the last, in microseconds.
     latencies: BTreeMap<Kind, Vec<u64>>,
-    /// Attempts that were refused, by SQLSTATE.
-    pub refused: BTreeMap<String, u64>,
-    /// Orders that stand.
+    /// Attempts that were rejected, by SQLSTATE.
+    pub rejected: BTreeMap<String, u64>,
+    /// Committed orders.
     pub orders: u64,
 }
 
@@ -36,23 +36,23 @@ pub struct Latency {
     pub p99: f64,
 }
 
-impl Tally {
+impl Stats {
     /// A transaction that has ended well, or was rolled back as it had to be.
     pub fn done(&mut self, kind: Kind, time: Duration) {
         self.latencies.entry(kind).or_default().push(u64::try_from(time.as_micros()).unwrap_or(u64::MAX));
     }
 
-    /// An attempt that has to be made again.
-    pub fn refused(&mut self, sqlstate: &str) {
-        *self.refused.entry(sqlstate.to_owned()).or_default() += 1;
+    /// An attempt that has to be retried.
+    pub fn rejected(&mut self, sqlstate: &str) {
+        *self.rejected.entry(sqlstate.to_owned()).or_default() += 1;
     }
 
-    pub fn add(&mut self, other: Tally) {
+    pub fn add(&mut self, other: Stats) {
         for (kind, latencies) in other.latencies {
             self.latencies.entry(kind).or_default().extend(latencies);
         }
-        for (sqlstate, count) in other.refused {
-            *self.refused.entry(sqlstate).or_default() += count;
+        for (sqlstate, count) in other.rejected {
+            *self.rejected.entry(sqlstate).or_default() += count;
         }
         self.orders += other.orders;
     }
@@ -67,9 +67,9 @@ impl Tally {
         self.latencies.get(&Kind::NewOrder).map_or(0, Vec::len)
     }
 
-    /// Refused attempts of a hundred transactions.
-    pub fn refused_percent(&self) -> f64 {
-        100.0 * self.refused.values().sum::<u64>() as f64 / self.transactions().max(1) as f64
+    /// Rejected attempts of a hundred transactions.
+    pub fn rejected_percent(&self) -> f64 {
+        100.0 * self.rejected.values().sum::<u64>() as f64 / self.transactions().max(1) as f64
     }
 
     /// The milliseconds that 99 of a hundred transactions of any kind took at most.

@@ -1,14 +1,14 @@
 //! Anomalies put into a history: each is found at the levels that forbid it, and at no other.
 
 use super::Level::{self, ReadCommitted, RepeatableRead, Serializable};
-use super::judge::{Op, Transactions, judge};
+use super::check::{Op, Transactions, check};
 use super::sessions::{Outcome, Record};
 
-/// Lists, registers and numbers of planted transactions lie above those of any real one.
+/// Lists, registers and numbers of injected transactions lie above those of any real one.
 const BEYOND: u64 = 1 << 40;
 
 /// A known anomaly in a few transactions.
-pub struct Plant {
+pub struct Anomaly {
     pub name: &'static str,
     /// The weakest level that forbids it.
     pub level: Level,
@@ -31,8 +31,8 @@ use Step::{Append, List, Register, Write};
 use adya::Workload::{ListAppend, RwRegister};
 
 /// All that are known.
-pub const PLANTS: &[Plant] = &[
-    Plant {
+pub const ANOMALIES: &[Anomaly] = &[
+    Anomaly {
         name: "writes of two transactions in opposite orders (G0)",
         level: ReadCommitted,
         kind: ListAppend,
@@ -42,19 +42,19 @@ pub const PLANTS: &[Plant] = &[
             (9, Committed, &[List(1, &[11, 13]), List(2, &[14, 12])]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "a read of what was rolled back (G1a)",
         level: ReadCommitted,
         kind: ListAppend,
         steps: &[(0, Aborted, &[Append(1, 11)]), (0, Committed, &[List(1, &[11])])],
     },
-    Plant {
+    Anomaly {
         name: "a read in the middle of a transaction (G1b)",
         level: ReadCommitted,
         kind: ListAppend,
         steps: &[(0, Committed, &[Append(1, 11), Append(1, 12)]), (0, Committed, &[List(1, &[11])])],
     },
-    Plant {
+    Anomaly {
         name: "two transactions that read each other (G1c)",
         level: ReadCommitted,
         kind: ListAppend,
@@ -63,13 +63,13 @@ pub const PLANTS: &[Plant] = &[
             (0, Committed, &[Append(2, 12), List(1, &[11])]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "a number doubled by a commit that was done twice",
         level: ReadCommitted,
         kind: ListAppend,
         steps: &[(0, Committed, &[Append(1, 11)]), (9, Committed, &[List(1, &[11, 11])])],
     },
-    Plant {
+    Anomaly {
         name: "a later write put before an earlier one",
         level: ReadCommitted,
         kind: ListAppend,
@@ -79,7 +79,7 @@ pub const PLANTS: &[Plant] = &[
             (9, Committed, &[List(1, &[12, 11])]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "half of a transaction (read skew, G-single)",
         level: RepeatableRead,
         kind: ListAppend,
@@ -88,7 +88,7 @@ pub const PLANTS: &[Plant] = &[
             (0, Committed, &[List(1, &[]), List(2, &[12])]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "a lost update",
         level: RepeatableRead,
         kind: ListAppend,
@@ -98,7 +98,7 @@ pub const PLANTS: &[Plant] = &[
             (9, Committed, &[List(1, &[11, 12])]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "two readers who see two writes in opposite orders (long fork)",
         level: RepeatableRead,
         kind: ListAppend,
@@ -109,13 +109,13 @@ pub const PLANTS: &[Plant] = &[
             (0, Committed, &[List(1, &[]), List(2, &[12])]),
         ],
     },
-    Plant {
-        name: "a read that misses what was answered before (stale read)",
+    Anomaly {
+        name: "a read that misses what was acknowledged before (stale read)",
         level: RepeatableRead,
         kind: ListAppend,
         steps: &[(0, Committed, &[Append(1, 11)]), (5, Committed, &[List(1, &[])])],
     },
-    Plant {
+    Anomaly {
         name: "write skew (G2)",
         level: Serializable,
         kind: ListAppend,
@@ -124,13 +124,13 @@ pub const PLANTS: &[Plant] = &[
             (0, Committed, &[List(2, &[]), Append(1, 11)]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "a register read after a rollback",
         level: ReadCommitted,
         kind: RwRegister,
         steps: &[(0, Aborted, &[Write(1, 11)]), (0, Committed, &[Register(1, Some(11))])],
     },
-    Plant {
+    Anomaly {
         name: "a stale register",
         level: ReadCommitted,
         kind: RwRegister,
@@ -140,7 +140,7 @@ pub const PLANTS: &[Plant] = &[
             (6, Committed, &[Register(1, Some(11))]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "a lost update of a register",
         level: RepeatableRead,
         kind: RwRegister,
@@ -149,7 +149,7 @@ pub const PLANTS: &[Plant] = &[
             (0, Committed, &[Register(1, None), Write(1, 12)]),
         ],
     },
-    Plant {
+    Anomaly {
         name: "write skew of registers",
         level: Serializable,
         kind: RwRegister,
@@ -160,7 +160,7 @@ pub const PLANTS: &[Plant] = &[
     },
 ];
 
-impl Plant {
+impl Anomaly {
     /// The transactions, beginning at `time`.
     fn transactions(&self, time: u64) -> Transactions {
         let one = |(at, outcome, steps): &(u64, Outcome, &[Step])| Record {
@@ -189,18 +189,18 @@ impl Step {
     }
 }
 
-/// Puts each anomaly of this kind into the middle of a history in which `level` finds none; answers how many there
-/// were, or the first that was not found, or was where it is allowed.
+/// Puts each anomaly of this kind into the middle of a history in which `level` finds none; returns how many there were, or the
+/// first that was not found, or was where it is allowed.
 pub fn prove(history: &Transactions, kind: adya::Workload, level: Level) -> Result<usize, String> {
     let middle = history.get(history.len() / 2).map_or(0, |transaction| transaction.began);
-    let planted = PLANTS.iter().filter(|plant| plant.kind == kind);
+    let injected = ANOMALIES.iter().filter(|anomaly| anomaly.kind == kind);
     let mut count = 0;
-    for plant in planted {
+    for anomaly in injected {
         let mut history = history.clone();
-        history.extend(plant.transactions(middle));
-        let found = judge(&history, kind, level);
-        if found.is_empty() == (level >= plant.level) {
-            return Err(format!("planted at {}: {}: found {found:?}", level.sql(), plant.name));
+        history.extend(anomaly.transactions(middle));
+        let found = check(&history, kind, level);
+        if found.is_empty() == (level >= anomaly.level) {
+            return Err(format!("injected at {}: {}: found {found:?}", level.sql(), anomaly.name));
         }
         count += 1;
     }
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn each_level_finds_what_it_forbids_and_nothing_else() {
-        // Something innocent must be there: a history without any dependency is refused.
+        // Something innocent must be there: a history without any dependency is rejected.
         let lists = vec![
             Record { seen: vec![Append(8, 81).op()], outcome: Committed, began: 0, ended: 10 },
             Record { seen: vec![List(8, &[81]).op()], outcome: Committed, began: 20, ended: 30 },
@@ -224,8 +224,8 @@ mod tests {
         ];
         for level in [ReadCommitted, RepeatableRead, Serializable] {
             assert!(
-                judge(&lists, ListAppend, level).is_empty()
-                    && judge(&registers, RwRegister, level).is_empty()
+                check(&lists, ListAppend, level).is_empty()
+                    && check(&registers, RwRegister, level).is_empty()
             );
             assert_eq!(prove(&lists, ListAppend, level), Ok(11));
             assert_eq!(prove(&registers, RwRegister, level), Ok(4));
@@ -252,7 +252,7 @@ mod tests {
             (true, [List(1, &[11]), List(2, &[])]),
         ] {
             let history = vec![open.clone(), after(&seen), after(&[Append(8, 81)]), after(&[List(8, &[81])])];
-            let found = judge(&history, ListAppend, Serializable);
+            let found = check(&history, ListAppend, Serializable);
             assert_eq!(!found.is_empty(), wrong, "{found:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! pgbench on two sides in turns, so that what else the machine does hits both alike.
+//! pgbench on two sides alternately, so that what else the machine does hits both alike.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +11,7 @@ use crate::cpu;
 use crate::pgbench::{self, Cell};
 use crate::report::{Row, Run};
 
-/// Where pgbench connects, and whose processor time counts.
+/// Where pgbench connects, and whose CPU time counts.
 #[derive(Debug, Clone)]
 pub struct Side {
     pub target: Target,
@@ -40,7 +40,7 @@ impl Side {
     }
 }
 
-/// Runs both in turns; who goes first alternates too, so that neither has the warmer disk.
+/// Runs both alternately; who goes first alternates too, so that neither has the warmer disk.
 pub fn alternate(
     cell: Cell,
     runs: u32,
@@ -48,8 +48,8 @@ pub fn alternate(
     mut peer: impl FnMut() -> Result<Run, String>,
 ) -> Result<Row, String> {
     let (mut first, mut second) = (Vec::new(), Vec::new());
-    for turn in 0..runs {
-        if turn % 2 == 0 {
+    for iteration in 0..runs {
+        if iteration % 2 == 0 {
             first.push(subject()?);
             second.push(peer()?);
         } else {
@@ -75,12 +75,12 @@ pub fn balance_check(target: &Target) -> Result<String, String> {
     ))
 }
 
-/// Runs a statement on a connection of its own; answers its first value.
+/// Runs a statement on a connection of its own; returns its first value.
 pub fn statement(target: &Target, sql: &str) -> Result<String, String> {
     let run = || -> Result<String, WireError> {
         let mut wire = Wire::connect(target, Duration::from_secs(600))?;
-        let answers = wire.simple(sql)?;
-        Ok(answers.first().and_then(|answer| answer.single()).unwrap_or_default().to_owned())
+        let results = wire.simple(sql)?;
+        Ok(results.first().and_then(|result| result.single()).unwrap_or_default().to_owned())
     };
     run().map_err(|error| format!("{sql}: {error}"))
 }

@@ -1,4 +1,4 @@
-//! Asks a query in one snapshot with the columnar copy, without it, and of the row executor, and counts what it saw.
+//! Runs a query in one snapshot with the columnar copy, without it, and on the row executor, and counts what it saw.
 
 use std::fmt;
 
@@ -20,21 +20,21 @@ const SHOWN: usize = 3;
 
 /// What the queries so far have shown.
 #[derive(Default)]
-pub(super) struct Tally {
+pub(super) struct Stats {
     /// Queries whose rows were compared.
     pub(super) compared: u64,
     with_rows: u64,
     by_row_executor: u64,
     watched: u64,
-    /// Watched queries that read a segment, that skipped one, and that read one although they were told not to.
+    /// Watched queries that read a segment, that skipped one, and that read one although that was disabled.
     read: u64,
     skipped: u64,
     disobeyed: u64,
 }
 
-impl Tally {
-    /// Compares a query's answers in a session whose transaction holds a snapshot. Rows are compared as text, in no order.
-    pub(super) fn judge(
+impl Stats {
+    /// Compares a query's results in a session whose transaction holds a snapshot. Rows are compared as text, in no order.
+    pub(super) fn compare(
         &mut self,
         node: &Running,
         session: &mut Session<'_>,
@@ -46,12 +46,12 @@ impl Tally {
             Ok((metrics.count(READ)?, metrics.count(SKIPPED)?))
         };
         let before = counts()?;
-        let Some(expected) = ask(session, WITHOUT_COPY, sql)? else { return Ok(()) };
+        let Some(expected) = run_query(session, WITHOUT_COPY, sql)? else { return Ok(()) };
         let between = counts()?;
-        let Some(found) = ask(session, WITH_COPY, sql)? else { return Ok(()) };
+        let Some(found) = run_query(session, WITH_COPY, sql)? else { return Ok(()) };
         let after = counts()?;
         agree(session.name(), sql, &expected, &found, "with the columnar copy")?;
-        if let Some(found) = ask(session, BY_ROWS, sql)? {
+        if let Some(found) = run_query(session, BY_ROWS, sql)? {
             agree(session.name(), sql, &expected, &found, "in the row executor")?;
             self.by_row_executor += 1;
         }
@@ -82,9 +82,9 @@ impl Tally {
     }
 }
 
-impl fmt::Display for Tally {
+impl fmt::Display for Stats {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Tally { compared, with_rows, by_row_executor, watched, read, skipped, .. } = self;
+        let Stats { compared, with_rows, by_row_executor, watched, read, skipped, .. } = self;
         write!(
             f,
             "{compared} queries alike, {with_rows} with rows, {by_row_executor} also in the row executor; "
@@ -94,15 +94,15 @@ impl fmt::Display for Tally {
 }
 
 /// Sorted rows. `None`: the snapshot is too old for the table, or the row executor does not take the query.
-fn ask(session: &mut Session<'_>, way: &str, sql: &str) -> Result<Option<Rows>, String> {
-    let failed = |error: WireError| format!("{way}; {sql};\n  {error}");
-    session.read(&format!("SAVEPOINT asked; {way}")).map_err(failed)?;
-    let answer = session.read(sql);
-    let ended = session.read("ROLLBACK TO asked; RELEASE asked");
-    let mut rows = match answer {
+fn run_query(session: &mut Session<'_>, settings: &str, sql: &str) -> Result<Option<Rows>, String> {
+    let failed = |error: WireError| format!("{settings}; {sql};\n  {error}");
+    session.read(&format!("SAVEPOINT probe; {settings}")).map_err(failed)?;
+    let result = session.read(sql);
+    let ended = session.read("ROLLBACK TO probe; RELEASE probe");
+    let mut rows = match result {
         Ok(rows) => rows,
-        Err(error) if way == BY_ROWS && error.sqlstate() == Some("0A000") => return Ok(None),
-        Err(error) if way == WITHOUT_COPY && is_conflict(&error) => return Ok(None),
+        Err(error) if settings == BY_ROWS && error.sqlstate() == Some("0A000") => return Ok(None),
+        Err(error) if settings == WITHOUT_COPY && is_conflict(&error) => return Ok(None),
         Err(error) => return Err(failed(error)),
     };
     rows.sort();

@@ -1,4 +1,4 @@
-//! What every part begins with: a binary, a folder of its own, and the rows to load.
+//! What every part begins with: a binary, a directory of its own, and the rows to load.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,29 +11,29 @@ use launcher::phantomdb::Phantomdb;
 use launcher::postgres::Postgres;
 use launcher::wire::Target;
 
-/// How long a start may take, from the process to the first answer.
-const READY_LIMIT: Duration = Duration::from_secs(120);
+/// How long a start may take, from the process to the first response.
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The conditions of one part.
+/// The configuration of one part.
 #[derive(Debug, Clone)]
-pub struct Rig {
-    /// How nodes are started. Its data directory is the part's folder, in which theirs lie.
+pub struct Harness {
+    /// How nodes are started. Its data directory is the part's directory, in which theirs lie.
     pub model: Phantomdb,
-    /// Of all random moments.
+    /// Of all random times.
     pub seed: u64,
 }
 
-impl Rig {
-    /// A path in the part's folder.
+impl Harness {
+    /// A path in the part's directory.
     pub(super) fn path(&self, name: &str) -> PathBuf {
         self.model.data_dir.join(name)
     }
 
-    /// Starts a node on a directory and waits until it answers.
+    /// Starts a node on a directory and waits until it responds.
     pub(super) fn start(&self, data_dir: &Path) -> Result<(Server, u16), String> {
         let node = Phantomdb { data_dir: data_dir.to_owned(), ..self.model.clone() };
         let (mut server, http) = node.start_with_http()?;
-        match server.wait_ready(READY_LIMIT) {
+        match server.wait_ready(READY_TIMEOUT) {
             Ok(_) => Ok((server, http)),
             Err(error) => Err(format!("{error}\n{}", launcher::last_output(data_dir))),
         }
@@ -87,6 +87,6 @@ pub(super) fn megabytes(bytes: u64) -> String {
     format!("{:.1} MB", bytes as f64 / 1e6)
 }
 
-pub(super) fn remove(folder: &Path) -> Result<(), String> {
-    fs::remove_dir_all(folder).map_err(|error| format!("removing {}: {error}", folder.display()))
+pub(super) fn remove(directory: &Path) -> Result<(), String> {
+    fs::remove_dir_all(directory).map_err(|error| format!("removing {}: {error}", directory.display()))
 }

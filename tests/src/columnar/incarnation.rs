@@ -1,4 +1,4 @@
-//! What happens between two starts of the server, step by step: something is done to the table, then queries are asked.
+//! What happens between two starts of the server, step by step: something is done to the table, then queries run.
 //!
 //! One thread drives all sessions, so none may wait for another: old snapshots end before DDL, and only `main` writes.
 
@@ -9,7 +9,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 
 use super::changes::{self, Change, SHRINK};
-use super::judge::Tally;
+use super::check::Stats;
 use super::queries::{query, whole_rows};
 use super::session::Session;
 use super::table::{Table, pick};
@@ -24,13 +24,14 @@ const ZONES: [&str; 3] = ["UTC", "Asia/Kolkata", "America/New_York"];
 pub(super) struct World {
     pub(super) random: StdRng,
     pub(super) table: Table,
-    pub(super) tally: Tally,
+    pub(super) stats: Stats,
 }
 
 impl World {
-    /// Asks some queries in a session that has a snapshot.
-    fn ask(&mut self, node: &Running, session: &mut Session<'_>) -> Result<(), String> {
-        (0..QUERIES).try_for_each(|_| self.tally.judge(node, session, &query(&self.table, &mut self.random)))
+    /// Runs some queries in a session that has a snapshot.
+    fn run_queries(&mut self, node: &Running, session: &mut Session<'_>) -> Result<(), String> {
+        (0..QUERIES)
+            .try_for_each(|_| self.stats.compare(node, session, &query(&self.table, &mut self.random)))
     }
 
     pub(super) fn change(&mut self) -> Change {
@@ -38,7 +39,7 @@ impl World {
     }
 }
 
-pub(super) struct Life<'a> {
+pub(super) struct Incarnation<'a> {
     world: &'a mut World,
     node: &'a Running,
     main: Session<'a>,
@@ -48,34 +49,34 @@ pub(super) struct Life<'a> {
     old: [Session<'a>; 2],
 }
 
-impl<'a> Life<'a> {
+impl<'a> Incarnation<'a> {
     pub(super) fn begin(
         world: &'a mut World,
         node: &'a Running,
         script: &'a File,
-    ) -> Result<Life<'a>, String> {
+    ) -> Result<Incarnation<'a>, String> {
         let zone = format!("SET TimeZone = '{}'", pick(&mut world.random, &ZONES));
         let open = |name| {
             let mut session = Session::open(name, node.target(), script)?;
             session.run(&zone).map(|()| session)
         };
         let (main, reader, old) = (open("main")?, open("reader")?, [open("old1")?, open("old2")?]);
-        let mut life = Life { world, node, main, reader, old };
-        if life.world.table.columns.is_empty() {
-            life.create()?;
+        let mut incarnation = Incarnation { world, node, main, reader, old };
+        if incarnation.world.table.columns.is_empty() {
+            incarnation.create()?;
         }
-        life.old.iter_mut().try_for_each(|session| session.run(BEGIN))?;
+        incarnation.old.iter_mut().try_for_each(|session| session.run(BEGIN))?;
         // Nothing is in memory yet: this reads every byte that a crash or damage has left.
-        let all = whole_rows(&life.world.table, "true");
-        life.world.tally.judge(node, &mut life.old[0], &all)?;
-        Ok(life)
+        let all = whole_rows(&incarnation.world.table, "true");
+        incarnation.world.stats.compare(node, &mut incarnation.old[0], &all)?;
+        Ok(incarnation)
     }
 
     /// Takes steps until so many queries have been compared in all.
     pub(super) fn live_until(&mut self, compared: u64) -> Result<(), String> {
-        while self.world.tally.compared < compared {
+        while self.world.stats.compared < compared {
             self.step()?;
-            self.ask_now()?;
+            self.query_now()?;
         }
         Ok(())
     }
@@ -85,22 +86,22 @@ impl<'a> Life<'a> {
         match self.world.random.random_range(0..200) {
             0..70 => self.main.change(&self.world.change()).map(drop),
             70..100 => self.main.run("ANALYZE t"),
-            100..135 => self.world.ask(self.node, old),
+            100..135 => self.world.run_queries(self.node, old),
             135..145 => old.run("COMMIT").and_then(|()| old.run(BEGIN)),
             145..175 => {
                 let first = self.world.change();
                 self.transaction(&first)
             }
             175..177 => self.large(),
-            177..192 => self.without_snapshots(Life::alter),
-            192..194 => self.without_snapshots(Life::truncate),
-            _ => self.without_snapshots(Life::create),
+            177..192 => self.without_snapshots(Incarnation::alter),
+            192..194 => self.without_snapshots(Incarnation::truncate),
+            _ => self.without_snapshots(Incarnation::create),
         }
     }
 
-    fn ask_now(&mut self) -> Result<(), String> {
+    fn query_now(&mut self) -> Result<(), String> {
         self.reader.run(BEGIN)?;
-        self.world.ask(self.node, &mut self.reader)?;
+        self.world.run_queries(self.node, &mut self.reader)?;
         self.reader.run("COMMIT")
     }
 
@@ -109,8 +110,8 @@ impl<'a> Life<'a> {
         self.main.run(BEGIN)?;
         let mut goes_on = self.main.change(first)?;
         while goes_on {
-            self.world.ask(self.node, &mut self.main)?;
-            self.ask_now()?;
+            self.world.run_queries(self.node, &mut self.main)?;
+            self.query_now()?;
             match self.world.random.random_range(0..6) {
                 0 => goes_on = self.main.change(&self.world.change())?,
                 1 => {
@@ -133,10 +134,10 @@ impl<'a> Life<'a> {
         } else {
             self.main.change(&change)?;
         }
-        self.ask_now()?;
+        self.query_now()?;
         self.main.run("ANALYZE t")?;
-        self.ask_now()?;
-        self.world.ask(self.node, &mut self.old[0])?;
+        self.query_now()?;
+        self.world.run_queries(self.node, &mut self.old[0])?;
         self.main.change(&Change::Sql(SHRINK.into())).map(drop)
     }
 
@@ -147,14 +148,14 @@ impl<'a> Life<'a> {
     }
 
     fn alter(&mut self) -> Result<(), String> {
-        let sql = changes::of_definition(&mut self.world.table, &mut self.world.random);
+        let sql = changes::of_schema(&mut self.world.table, &mut self.world.random);
         // Each is a transaction of its own, as a change of type is made online only then.
         sql.split("; ").try_for_each(|sql| self.insist(&Change::Sql(sql.into())))
     }
 
     fn truncate(&mut self) -> Result<(), String> {
         self.insist(&Change::Sql("TRUNCATE t".into()))?;
-        self.ask_now()?;
+        self.query_now()?;
         self.fill()
     }
 
@@ -170,7 +171,7 @@ impl<'a> Life<'a> {
         self.main.run("ANALYZE t")
     }
 
-    /// For what the rig's picture of the table counts on.
+    /// For what the harness's picture of the table counts on.
     fn insist(&mut self, change: &Change) -> Result<(), String> {
         const ATTEMPTS: usize = 20;
         for _ in 0..ATTEMPTS {

@@ -6,7 +6,7 @@
 //! | REPEATABLE READ | snapshot isolation: also no read skew and no lost updates (G-single, G-nonadjacent) |
 //! | SERIALIZABLE | no cycles at all (G2) |
 //!
-//! Each in its strong form: a transaction that began after another was answered comes after it.
+//! Each in its strong form: a transaction that began after another was acknowledged comes after it.
 
 use adya::history::{History, Id, Interner, Mop, Op as Event, OpType, ReadValue, Scalar};
 use adya::{Opts, Valid};
@@ -48,14 +48,14 @@ pub fn add_finals(transactions: &mut Transactions, finals: Vec<Op>) {
 }
 
 /// Anomalies that the level forbids, each with its proof.
-pub fn judge(transactions: &[Record<Vec<Op>>], kind: adya::Workload, level: Level) -> Vec<String> {
+pub fn check(transactions: &[Record<Vec<Op>>], kind: adya::Workload, level: Level) -> Vec<String> {
     let model = match level {
         Level::ReadCommitted => "strong-read-committed",
         Level::RepeatableRead => "strong-snapshot-isolation",
         Level::Serializable => "strict-serializable",
     };
-    // A register does not show its past: what a transaction read is older than what it wrote, and what was answered
-    // is older than what is read later. Servers that break this are caught as cyclic versions.
+    // A register does not show its past: what a transaction read is older than what it wrote, and what was acknowledged is
+    // older than what is read later. Servers that break this are caught as cyclic versions.
     let options =
         Opts { models: vec![model.into()], wfr_keys: true, linearizable_keys: true, ..Opts::default() };
     let report = adya::check(&history(transactions), kind, &options);
@@ -68,19 +68,19 @@ pub fn judge(transactions: &[Record<Vec<Op>>], kind: adya::Workload, level: Leve
     found.map(|(kind, all)| format!("{kind}, {} times: {}", all.len(), all[0].explanation)).collect()
 }
 
-/// The calls and answers of all sessions in the order of time. A call at the same instant as an answer counts as
-/// earlier, so that no order is claimed that was not there.
+/// The calls and responses of all sessions in the order of time. A call at the same instant as a response counts as earlier, so
+/// that no order is claimed that was not there.
 fn history(transactions: &[Record<Vec<Op>>]) -> History {
-    let mut moments: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * transactions.len());
+    let mut instants: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * transactions.len());
     for (at, transaction) in transactions.iter().enumerate() {
-        let answered = if transaction.outcome == Outcome::Open { u64::MAX } else { transaction.ended };
-        moments.extend([(transaction.began, false, at), (answered, true, at)]);
+        let completed = if transaction.outcome == Outcome::Open { u64::MAX } else { transaction.ended };
+        instants.extend([(transaction.began, false, at), (completed, true, at)]);
     }
-    moments.sort_unstable();
+    instants.sort_unstable();
     let mut interner = Interner::default();
-    let mut event = |(index, (time, is_answer, at)): (usize, (u64, bool, usize))| {
+    let mut event = |(index, (time, is_response, at)): (usize, (u64, bool, usize))| {
         let transaction = &transactions[at];
-        let kind = match (is_answer, transaction.outcome) {
+        let kind = match (is_response, transaction.outcome) {
             (false, _) => OpType::Invoke,
             (true, Outcome::Committed) => OpType::Ok,
             (true, Outcome::Aborted) => OpType::Fail,
@@ -93,7 +93,7 @@ fn history(transactions: &[Record<Vec<Op>>]) -> History {
         let process = i64::try_from(at).ok();
         Event { index: index as u64, kind, process, value, time: i64::try_from(time).ok() }
     };
-    let events = moments.into_iter().enumerate().map(&mut event).collect();
+    let events = instants.into_iter().enumerate().map(&mut event).collect();
     History::from_ops(events, interner)
 }
 

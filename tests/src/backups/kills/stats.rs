@@ -8,14 +8,14 @@ use bench::report::median;
 use crate::backups::say;
 
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Stats {
     /// By who was killed during what: kills before the end of that work, and all.
     kills: BTreeMap<String, (u32, u32)>,
     /// For each loss of all nodes, the time from the first acknowledged commit that is missing to the kill.
     pub missing: Vec<Duration>,
 }
 
-impl Tally {
+impl Stats {
     pub(super) fn count(&mut self, what: String, is_inside: bool) {
         let (inside, all) = self.kills.entry(what).or_default();
         *inside += u32::from(is_inside);
