@@ -4,17 +4,15 @@
 //! executor have them too, and answer DataFusion's optimizer from the same check. See
 //! `docs/decisions/015-one-check-for-rewrites.md`.
 
-use super::{CastKind, Distinct, Expr, ExprKind, Query};
+use super::{CastKind, CteBody, Distinct, Expr, ExprKind, Query};
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use crate::registry::{ProcRow, Registry, Volatility};
 
-/// Prefixes of the volatile built-in functions that change nothing. All others count as having side effects.
-const READ_ONLY: [&str; 14] = [
-    "clock_timestamp",
-    "currval",
-    "gen_random_",
-    "lastval",
+// Prefixes of the volatile built-in functions that change nothing. All others count as having side effects.
+const GENERATORS: [&str; 5] = ["clock_timestamp", "gen_random_", "random", "timeofday", "uuid_generate_"];
+const SEQUENCE_READERS: [&str; 2] = ["currval", "lastval"];
+const MONITORS: [&str; 7] = [
     "pg_blocking_pids",
     "pg_database_size",
     "pg_indexes_size",
@@ -22,9 +20,6 @@ const READ_ONLY: [&str; 14] = [
     "pg_table_size",
     "pg_tablespace_size",
     "pg_total_relation_size",
-    "random",
-    "timeofday",
-    "uuid_",
 ];
 
 /// Of an expression, a query or an operator.
@@ -32,6 +27,10 @@ const READ_ONLY: [&str; 14] = [
 pub struct Properties {
     /// Two evaluations may differ, or be told from one.
     pub is_volatile: bool,
+    /// It is volatile, and not only because it monitors the server.
+    pub counts_calls: bool,
+    /// It is volatile, and not only because it reads the clock or draws random numbers.
+    pub uses_session: bool,
     pub has_side_effects: bool,
     pub locks_rows: bool,
     /// It may call `set_config`.
@@ -48,6 +47,8 @@ pub struct Properties {
     pub needs_all_rows: bool,
     /// It hides rows that outer predicates must not see.
     pub is_barrier: bool,
+    /// It is a shared WITH query that recurses, perhaps until its readers stop.
+    pub may_be_endless: bool,
 }
 
 /// What a planner or an executor wants to do.
@@ -55,6 +56,8 @@ pub struct Properties {
 pub enum Rewrite {
     /// Evaluate it in another place, or another number of times: inline, copy, drop, cache, decorrelate, use as an index bound.
     Move,
+    /// Evaluate it at any level of a nested loop, and again if the statement restarts in the batch executor.
+    Repeat,
     /// Evaluate it for rows that CASE, COALESCE, AND or OR would have excluded.
     Unguard,
     /// Evaluate it before its turn: in batches, in parallel, or ahead of the consumer.
@@ -74,8 +77,9 @@ impl Properties {
     pub fn allows(self, rewrite: Rewrite) -> bool {
         match rewrite {
             Rewrite::Move => !self.is_volatile && !self.locks_rows,
+            Rewrite::Repeat => !self.counts_calls,
             Rewrite::Unguard => self.allows(Rewrite::Move) && !self.may_fail,
-            Rewrite::Prefetch => !self.has_side_effects && !self.locks_rows,
+            Rewrite::Prefetch => !self.has_side_effects && !self.locks_rows && !self.may_be_endless,
             Rewrite::Reorder => !self.is_ordered && !self.has_side_effects,
             Rewrite::Merge => self.allows(Rewrite::PushPredicate) && !self.is_ordered,
             Rewrite::PushPredicate => self.allows(Rewrite::PushLeakproof) && !self.is_barrier,
@@ -109,8 +113,13 @@ impl Properties {
         match catalog.and_then(|catalog| catalog.function(function)).map(|found| found.volatility) {
             Some('i') => {}
             Some('s') => (self.is_stable, self.reads_settings) = (true, true),
-            _ => (self.is_volatile, self.has_side_effects, self.changes_settings) = (true, true, true),
+            _ => self.add_unknown_effects(),
         }
+    }
+
+    fn add_unknown_effects(&mut self) {
+        (self.is_volatile, self.counts_calls, self.uses_session) = (true, true, true);
+        (self.has_side_effects, self.changes_settings) = (true, true);
     }
 
     fn add_builtin(&mut self, row: &ProcRow) {
@@ -121,8 +130,12 @@ impl Properties {
                 self.reads_settings |= row.name == "current_setting";
             }
             Volatility::Volatile => {
+                let is_among = |prefixes: &[&str]| prefixes.iter().any(|prefix| row.name.starts_with(prefix));
+                let (generates, monitors) = (is_among(&GENERATORS), is_among(&MONITORS));
                 self.is_volatile = true;
-                self.has_side_effects |= !READ_ONLY.iter().any(|prefix| row.name.starts_with(prefix));
+                self.counts_calls |= !monitors;
+                self.uses_session |= !generates;
+                self.has_side_effects |= !(generates || monitors || is_among(&SEQUENCE_READERS));
                 self.changes_settings |= row.name == "set_config";
             }
         }
@@ -150,6 +163,9 @@ impl Properties {
     fn add_query(&mut self, query: &Query, catalog: Option<&CatalogSnapshot>) {
         query.for_each_query(0, &mut |query, _| {
             self.locks_rows |= !query.locking.is_empty();
+            if query.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_))) {
+                self.add_unknown_effects();
+            }
             query.for_each_expr(&mut |e| e.walk(&mut |e| self.add_node(e, catalog)));
         });
     }

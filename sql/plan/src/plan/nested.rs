@@ -27,12 +27,10 @@ pub use source::NestedTable;
 
 use super::access::TableRead;
 use super::order::{CallOrder, is_sortable};
-use super::table_read::is_volatile;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, SortKey, TableFunction, rewrite};
+use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, TableFunction, rewrite};
 use crate::plan::BatchPlan;
-use crate::registry::Registry;
 use crate::{Oid, Result, kernels};
 use asked::Asking;
 
@@ -236,7 +234,9 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
         && (groups || query.having.is_none())
         && query.order_by.iter().all(|key| sortable(&key.expr))
         && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subquery(count));
-    let mut visit = |expr: &Expr| plain &= is_computable(expr, groups) && !leaves_something(expr);
+    let mut visit = |expr: &Expr| {
+        plain &= is_computable(expr, groups) && expr.own_properties(None).allows(Rewrite::Repeat)
+    };
     let mut sources = vec![];
     for entry in &query.ranges {
         match &entry.kind {
@@ -263,25 +263,6 @@ fn operands(function: &TableFunction) -> Vec<Expr> {
         ExprKind::SetCall { function, args } if !function.runs_statements() => args.clone(),
         _ => vec![function.call.clone()],
     }
-}
-
-/// Volatile functions that only look at the server: they may run again in the batch executor.
-const LOOKS: [&str; 7] = [
-    "pg_blocking_pids",
-    "pg_database_size",
-    "pg_indexes_size",
-    "pg_relation_size",
-    "pg_table_size",
-    "pg_tablespace_size",
-    "pg_total_relation_size",
-];
-
-fn leaves_something(expr: &Expr) -> bool {
-    let looks = |function| Registry::get().proc(function).is_some_and(|row| LOOKS.contains(&row.name));
-    rewrite::any(expr, &|e| match &e.kind {
-        ExprKind::Call { function, .. } => is_volatile(*function) && !looks(*function),
-        _ => false,
-    })
 }
 
 fn has_subquery(expr: &Expr) -> bool {

@@ -2,13 +2,14 @@
 //! tables and a list of functions answer. Views, policies and functions in SQL stand in the tree by now.
 
 use super::PlanContext;
+use super::table_read::is_volatile;
 use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use crate::expr::domain_condition;
 use crate::info::SessionInfo;
 use crate::ir::{
     ArrayElementCast, Bound, CastKind, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TABLE_OID,
 };
-use crate::registry::{Registry, Volatility};
+use crate::registry::Registry;
 use crate::settings::ReadFrom;
 use crate::table::TableCodec;
 use crate::types::format::OutputFormat;
@@ -197,5 +198,5 @@ fn is_portable_function(function: Oid) -> bool {
     if system::scalar(function).is_some() || system::set_returning(function).is_some() {
         return OF_SESSION.contains(&row.src);
     }
-    row.volatility != Volatility::Volatile && !RUN_QUERIES.iter().any(|name| row.src.starts_with(name))
+    !is_volatile(function) && !RUN_QUERIES.iter().any(|name| row.src.starts_with(name))
 }

@@ -11,9 +11,8 @@ use crate::ddl::table::set_layout;
 use crate::ddl::{change, composite, constraint, inherit, rewrite};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
-use crate::ir::{Expr, ExprKind};
+use crate::ir::Rewrite;
 use crate::plan::{self, PlanContext};
-use crate::registry::{Registry, Volatility};
 use crate::table::contains_nulls;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ColumnDef;
@@ -135,20 +134,9 @@ fn missing(cx: &ExecContext<'_>, column: &Column, has_sequence: bool) -> Result<
         None => return Ok(Missing::Same(None)),
     };
     let expr = bind_default(cx, text, column.ty)?;
-    if is_volatile(&expr) {
+    if !expr.properties(None).allows(Rewrite::Move) {
         return Ok(Missing::Own);
     }
     let value = compile(&expr, &|_| None)?.eval(&EvalContext { call: cx.call(), params: &[] }, &[])?;
     neutral_text(cx, column.ty, &value).map(Missing::Same)
-}
-
-fn is_volatile(expr: &Expr) -> bool {
-    let mut volatile = false;
-    expr.walk(&mut |e| {
-        if let ExprKind::Call { function, .. } = &e.kind {
-            let row = Registry::get().proc(*function);
-            volatile |= row.is_none_or(|p| p.volatility == Volatility::Volatile);
-        }
-    });
-    volatile
 }

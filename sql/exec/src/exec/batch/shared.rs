@@ -27,7 +27,7 @@ pub(super) struct SharedPlan {
     pub(super) env: Arc<QueryEnv>,
     /// Work tables whose rows it may depend on.
     around: Vec<Arc<WorkTable>>,
-    /// It has side effects: a row is computed when the first reader asks for it.
+    /// It has side effects or may be endless: a row is computed when the first reader asks for it.
     is_lazy: bool,
     planned: OnceCell<Arc<Shared>>,
 }

@@ -23,11 +23,13 @@ impl Lowerer {
                 true if cte.recursive => readers > 1,
                 true => cte.materialized.unwrap_or(readers > 1),
             };
+            let properties =
+                Properties { may_be_endless: cte.recursive || self.reads_recursive(body), ..properties };
             let planned = if readers == 0 {
                 None
             } else if cte.recursive && is_shared {
                 let lowered = self.recursive(body, index)?;
-                Some(self.shared(lowered, body))
+                Some(self.shared(lowered, body, properties))
             } else if cte.recursive {
                 Some(Cte::Recursive(Arc::new((**body).clone()), here + 1))
             } else if is_shared {
@@ -35,7 +37,7 @@ impl Lowerer {
                 let is_seen = std::mem::replace(&mut self.order_is_seen, true);
                 let lowered = self.query(body)?;
                 self.order_is_seen = is_seen;
-                Some(self.shared(lowered, body))
+                Some(self.shared(lowered, body, properties))
             } else {
                 Some(Cte::Inline(Arc::new((**body).clone()), here + 1))
             };
@@ -44,14 +46,22 @@ impl Lowerer {
         Ok(())
     }
 
+    /// Whether a query may read a recursive CTE that is defined outside of it.
+    fn reads_recursive(&self, body: &Query) -> bool {
+        let is_recursive = |cte: &Cte| {
+            matches!(cte, Cte::Recursive(..) | Cte::Shared(.., Properties { may_be_endless: true, .. }))
+        };
+        self.frames.iter().flatten().flatten().any(is_recursive) && reads_outer_cte(body)
+    }
+
     /// Inside of a recursive term, what reads other CTEs is computed again in every round.
-    fn shared(&self, lowered: Lowered, body: &Query) -> Cte {
+    fn shared(&self, lowered: Lowered, body: &Query, properties: Properties) -> Cte {
         let reads_ctes = reads_outer_cte(body);
         let around = self.frames.iter().flatten().filter_map(|cte| match cte {
             Some(Cte::Work(table, _)) if reads_ctes => Some(table.clone()),
             _ => None,
         });
-        let properties = Properties { is_ordered: lowered.is_ordered, ..self.query_properties(body) };
+        let properties = Properties { is_ordered: lowered.is_ordered, ..properties };
         Cte::Shared(
             SharedPlan::new(lowered.plan, self.env.clone(), around.collect(), properties),
             lowered.columns,
