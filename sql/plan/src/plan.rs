@@ -222,7 +222,7 @@ impl Plan {
             };
             let roster = modify.family.as_ref().map(|family| &family.roster);
             let spreads = roster.is_some_and(|roster| roster.takes_rows_singly || roster.is_referenced);
-            modify.referenced_by.is_empty() && modify.triggers.is_empty() && inserts_few && !spreads
+            modify.referenced_by.is_empty() && !modify.takes_rows_singly() && inserts_few && !spreads
         };
         self.effort == Effort::Little
             && self.finds_its_rows()

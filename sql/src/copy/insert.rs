@@ -109,6 +109,9 @@ impl BulkInsert {
                     }
                     value
                 }
+                ColumnSource::Steps(_) => {
+                    Box::pin(self.heard.default_value(&self.plan.plan, modify, eval, source, cx)).await?
+                }
                 source => column_value(cx, eval, source, &[], &[]).await?,
             };
         }

@@ -30,7 +30,7 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     let ModifyAction::Insert { columns, .. } = &modify.action else { return stored };
     // A row that fails a check is shown with all its values.
     let checked = !modify.checks.is_empty() || !modify.row_checks.is_empty();
-    let is_seen = checked || !modify.generated.is_empty() || !modify.triggers.is_empty();
+    let is_seen = checked || !modify.generated.is_empty() || modify.takes_rows_singly();
     if plan.filter.is_some() || is_seen || modify.family.is_some() || modify.belonging.asks() {
         return stored;
     }

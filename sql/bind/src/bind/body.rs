@@ -1,16 +1,16 @@
 //! The bodies of the user's functions as programs, and which of them only compute: those may stand in definitions, where no
 //! session is at hand to run a statement.
 
-use super::is_polymorphic;
+use super::{BindContext, bind_expr_text, bind_with_calls, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::ir::{Expr, ExprKind, rewrite};
+use crate::ir::{Expr, ExprKind, Properties, rewrite};
 use crate::parse::lexer::tokens;
 use crate::parse::parse_function;
 use crate::parse::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
-use crate::registry::{ProcRow, Registry, Volatility};
+use crate::registry::{ProcRow, Registry};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlState};
 use sqlparser::tokenizer::Token;
 
 /// What the function of a trigger is given.
@@ -28,9 +28,6 @@ const OF_TRIGGERS: [&str; 12] = [
     "tg_nargs",
     "tg_argv",
 ];
-
-/// How the names of volatile functions begin whose calls change nothing that anybody could rely on.
-const WITHOUT_TRACE: [&str; 5] = ["clock_timestamp", "gen_random_", "random", "timeofday", "uuid_generate_"];
 
 /// Words behind the first that make a query more than an expression.
 const OF_QUERIES: [&str; 9] =
@@ -76,8 +73,17 @@ pub fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Pro
 
 /// Whether a built-in function needs its statement.
 pub fn leaves_trace(row: &ProcRow) -> bool {
-    let is_harmless = || WITHOUT_TRACE.iter().any(|name| row.name.starts_with(name));
-    row.oid.runs_statements() || row.volatility == Volatility::Volatile && !is_harmless()
+    row.oid.runs_statements() || Properties::of_function(row.oid, None).uses_session
+}
+
+/// Binds a column's default. Unlike other stored expressions it may run statements; its functions are then not inlined.
+pub fn bind_default_text(cx: &mut BindContext<'_>, text: &str, ty: TypeRef) -> Result<Expr> {
+    match bind_expr_text(cx, text, None, Some(ty)) {
+        Err(error) if error.code() == SqlState::FEATURE_NOT_SUPPORTED => {
+            bind_with_calls(cx, text, None, Some(ty))
+        }
+        inlined => inlined,
+    }
 }
 
 /// Whether a value takes more than computing, in the functions that it calls too.

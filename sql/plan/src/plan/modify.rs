@@ -52,6 +52,7 @@ pub use merge::{MergeStep, MergeStepAction};
 pub use row_check::RowCheckPlan;
 pub use stages::RowStage;
 pub(super) use stages::over_cte;
+use std::cell::Cell;
 use std::sync::Arc;
 pub use steps::{RowSteps, StepWork};
 pub use trigger::{condition as trigger_condition, plans as trigger_plans};
@@ -67,7 +68,7 @@ pub struct ModifyPlan {
     pub filter: Option<RowExprs>,
     /// Whether an expression has side effects.
     pub has_side_effects: bool,
-    /// Whether an expression calls a volatile function that runs statements.
+    /// Whether an expression calls a volatile function that runs statements, or a default calls any such function.
     pub calls_functions: bool,
     /// Positions of NOT NULL columns.
     pub not_null: Vec<usize>,
@@ -126,6 +127,7 @@ impl ModifyPlan {
     /// Whether new rows cannot go in bulk.
     pub fn takes_rows_singly(&self) -> bool {
         !self.triggers.is_empty()
+            || self.calls_functions
             || self.family.as_ref().is_some_and(|family| family.roster.takes_rows_singly)
     }
 
@@ -265,7 +267,7 @@ pub enum ColumnSource {
         expr: Compiled,
         sequences: Box<[Compiled]>,
     },
-    /// An expression of VALUES or MERGE that has to wait.
+    /// An expression of VALUES, MERGE or a default that has to wait.
     Steps(Box<RowSteps>),
     /// The next value of a sequence (serial and identity columns), cast to the column's type.
     Sequence {
@@ -314,10 +316,8 @@ pub fn plan_modify(
     let mut rest = modify.clone();
     let filter = effects::take_filter(&mut rest.query, catalog);
     let (plan, columns) = plan_filtered(cx, &rest, filter, around)?;
-    Ok((
-        ModifyPlan { has_side_effects: true, calls_functions: effect == Effect::Statements, ..plan },
-        columns,
-    ))
+    let calls_functions = plan.calls_functions || effect == Effect::Statements;
+    Ok((ModifyPlan { has_side_effects: true, calls_functions, ..plan }, columns))
 }
 
 /// Plans a modification whose rows also have to pass `filter`, each in its turn.
@@ -328,9 +328,10 @@ fn plan_filtered(
     around: Around<'_>,
 ) -> Result<(ModifyPlan, Option<Vec<OutputColumn>>)> {
     let codec = TableCodec::of(&cx.catalog, modify.table.oid())?;
-    let compiler = RowCompiler { cx, table: &codec.table, width: codec.width(), modify, around };
+    let compiler = RowCompiler { around, ..RowCompiler::without_statement(cx, &codec, modify) };
     let mut elsewhere = Elsewhere::new(codec.width());
-    let written = modify.returning.iter().map(|t| t.expr.clone()).collect();
+    let mut written: Vec<Expr> = modify.returning.iter().map(|t| t.expr.clone()).collect();
+    elsewhere.take_whole_rows(&mut written)?;
     let mut returning = by_query::expanded_after(modify, written)?;
     returning.iter_mut().try_for_each(|e| elsewhere.take(e))?;
     let from_elsewhere = elsewhere.columns.clone();
@@ -393,6 +394,8 @@ struct RowCompiler<'a> {
     width: usize,
     modify: &'a Modify,
     around: Around<'a>,
+    /// Whether a default that has been bound so far runs statements.
+    default_calls: Cell<bool>,
 }
 
 impl RowCompiler<'_> {
@@ -401,7 +404,14 @@ impl RowCompiler<'_> {
         codec: &'a TableCodec,
         modify: &'a Modify,
     ) -> RowCompiler<'a> {
-        RowCompiler { cx, table: &codec.table, width: codec.width(), modify, around: Around::default() }
+        RowCompiler {
+            cx,
+            table: &codec.table,
+            width: codec.width(),
+            modify,
+            around: Around::default(),
+            default_calls: Cell::new(false),
+        }
     }
 
     /// The action with every check of the table's rows.
@@ -437,7 +447,7 @@ impl RowCompiler<'_> {
             generated_from,
             filter: None,
             has_side_effects: false,
-            calls_functions: false,
+            calls_functions: self.default_calls.get(),
             references,
             referenced_by,
             triggers,
@@ -507,7 +517,8 @@ impl RowCompiler<'_> {
         // A query would compute them for rows that fail the filter too.
         if filter.is_none() {
             let catalog = &self.cx.catalog;
-            let has_side_effects = Effect::of_modify(self.modify, catalog) >= Effect::Session;
+            let has_side_effects =
+                self.default_calls.get() || Effect::of_modify(self.modify, catalog) >= Effect::Session;
             for value in values.iter_mut().filter(|value| !is_scalar(value)) {
                 match has_side_effects {
                     true => effects::compute_ahead(value, &mut elsewhere, catalog)?,

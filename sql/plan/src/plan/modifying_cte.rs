@@ -141,8 +141,8 @@ fn needs_pipe(source: &Part, reader: &Part) -> bool {
     let (PlanKind::Modify(source), PlanKind::Modify(reader)) = (&source.kind, &reader.kind) else {
         return false;
     };
-    let observes = |plan: &ModifyPlan| plan.takes_rows_singly() || plan.calls_functions;
-    (observes(source) || observes(reader)) && !matches!(source.returning, Some(RowExprs::Query { .. }))
+    (source.takes_rows_singly() || reader.takes_rows_singly())
+        && !matches!(source.returning, Some(RowExprs::Query { .. }))
 }
 
 /// The rows of one WITH query, after those before it.

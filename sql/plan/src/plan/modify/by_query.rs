@@ -133,9 +133,18 @@ impl Elsewhere {
 
     /// Moves every column of another range in `expr`, in its subqueries too.
     pub(super) fn take(&mut self, expr: &mut Expr) -> Result<()> {
+        self.take_if(expr, |_| true)
+    }
+
+    /// Moves the whole rows of other ranges. Only their query can tell a row of nulls from one that a join did not find.
+    pub(super) fn take_whole_rows(&mut self, exprs: &mut [Expr]) -> Result<()> {
+        exprs.iter_mut().try_for_each(|expr| self.take_if(expr, |c| c.column == 0))
+    }
+
+    fn take_if(&mut self, expr: &mut Expr, is_wanted: fn(ColumnRef) -> bool) -> Result<()> {
         rewrite::expr(expr, 0, &mut |e, depth| {
             let ExprKind::Column(c) = &e.kind else { return Ok(()) };
-            if c.levels_up != depth || (c.range == self.range && c.column >= 0) {
+            if c.levels_up != depth || (c.range == self.range && c.column >= 0) || !is_wanted(*c) {
                 return Ok(());
             }
             let plain = ColumnRef { levels_up: 0, ..*c };
@@ -295,7 +304,8 @@ impl RowCompiler<'_> {
     }
 
     /// The same before they are compiled.
-    pub(super) fn moved(&self, exprs: Vec<Expr>, elsewhere: &mut Elsewhere) -> Result<Vec<Expr>> {
+    pub(super) fn moved(&self, mut exprs: Vec<Expr>, elsewhere: &mut Elsewhere) -> Result<Vec<Expr>> {
+        elsewhere.take_whole_rows(&mut exprs)?;
         let mut exprs = expanded(self.modify, exprs)?;
         exprs.iter_mut().try_for_each(|e| elsewhere.take(e))?;
         Ok(exprs)

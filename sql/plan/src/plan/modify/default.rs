@@ -1,12 +1,13 @@
 //! The values of columns that no statement gives: defaults, the next values of sequences, generated columns.
 
 use super::{ColumnSource, RowCompiler, nothing};
-use crate::bind::{self, ParamTypes};
+use crate::bind::ParamTypes;
+use crate::bind::body::{bind_default_text, needs_session};
 use crate::catalog::{Column, NEXTVAL};
 use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, Expr, ExprKind};
 use crate::plan::{PlanContext, sequence_calls};
-use crate::privilege::need::require_sequence;
+use crate::privilege::need::{require_execute, require_sequence};
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
@@ -21,7 +22,12 @@ pub fn source_of_column(cx: &PlanContext, table: Oid, column: usize) -> Result<C
     let column = &codec.table.columns[column];
     match &column.generated {
         Some(text) => compiler.stored_expr(text, column.ty).map(ColumnSource::Expr),
-        None => compiler.default_source(column),
+        None => match compiler.default_source(column)? {
+            ColumnSource::Steps(_) => {
+                Err(SqlError::not_built("filling existing rows with a default that runs statements"))
+            }
+            source => Ok(source),
+        },
     }
 }
 
@@ -47,7 +53,7 @@ impl RowCompiler<'_> {
             }
             return Ok(ColumnSource::Sequence { sequence, ty: column.ty });
         }
-        source_of(&expr)
+        if needs_session(&self.cx.catalog, &expr) { self.source_in_steps(expr) } else { source_of(&expr) }
     }
 
     /// What a column's default says, else its domain's; null without one.
@@ -60,7 +66,23 @@ impl RowCompiler<'_> {
         };
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
-        bind::bind_expr_text(&mut bind_cx, text, None, Some(column.ty))
+        let expr = bind_default_text(&mut bind_cx, text, column.ty)?;
+        if needs_session(&self.cx.catalog, &expr) {
+            self.require_calls(&expr)?;
+            self.default_calls.set(true);
+        }
+        Ok(expr)
+    }
+
+    /// 42501 unless the role may call every function of a default.
+    fn require_calls(&self, default: &Expr) -> Result<()> {
+        let mut functions = vec![];
+        default.walk(&mut |e| {
+            if let ExprKind::Call { function, .. } = e.kind {
+                functions.push(function);
+            }
+        });
+        functions.into_iter().try_for_each(|it| require_execute(&self.cx.catalog, self.cx.info.role, it))
     }
 
     /// The default of a column as an expression.
@@ -74,6 +96,9 @@ impl RowCompiler<'_> {
     fn default_expr(&self, column: &Column) -> Result<Compiled> {
         match self.default_source(column)? {
             ColumnSource::Expr(expr) => Ok(expr),
+            ColumnSource::Steps(_) => {
+                Err(SqlError::not_built("the action SET DEFAULT with a default that runs statements"))
+            }
             _ => Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence")),
         }
     }

@@ -6,7 +6,7 @@ use crate::exec::access::ExecContext;
 use crate::exec::write::Router;
 use crate::exec::write::after::AfterQueue;
 use crate::expr::EvalContext;
-use crate::plan::{ModifyPlan, Plan};
+use crate::plan::{ColumnSource, ModifyPlan, Plan};
 use crate::types::Datum;
 
 /// What the statement keeps between two rows.
@@ -35,6 +35,22 @@ impl CopiedRows {
         (self.affected, self.router) = (affected, router);
         // COPY counts every row that it has handed to the triggers of a view.
         done.map(|()| self.affected > before || modify.is_instead())
+    }
+
+    /// Evaluates a default that runs statements.
+    pub(crate) async fn default_value(
+        &mut self,
+        plan: &Plan,
+        modify: &ModifyPlan,
+        eval: &EvalContext<'_>,
+        source: &ColumnSource,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Datum> {
+        let mut change = self.change(plan, modify, *eval, cx).await?;
+        let value = change.source_value(source, &[]).await;
+        let Change { router, .. } = change;
+        self.router = router;
+        value
     }
 
     /// After the last row.

@@ -85,10 +85,6 @@ impl Change<'_, '_> {
         for row in batch.rows {
             self.insert_staged(row, stages, columns, on_conflict).await?;
         }
-        // A function would not see rows that are only gathered.
-        if self.statement.calls_functions {
-            return Ok(());
-        }
         self.go_on_in_bulk(on_conflict).await
     }
 
@@ -118,7 +114,7 @@ impl Change<'_, '_> {
             return taken.map_or(Ok(()), |taken| Err(taken.error));
         }
         let unheard =
-            self.modify.returning.is_none() && !self.modify.takes_rows_singly() && !self.checks_written();
+            self.modify.returning.is_none() && !self.statement.takes_rows_singly() && !self.checks_written();
         if self.affected >= FEW_ROWS && on_conflict.is_none() && unheard && !self.shares_keys() {
             self.bulk = Some(BulkRows::new(&self.cx.node.db));
         }
@@ -133,7 +129,7 @@ impl Change<'_, '_> {
         self.after.push(&self.cx.node.engine, AfterEvent::CheckBulk(bulk))
     }
 
-    async fn source_value(&mut self, source: &ColumnSource, input: &[Datum]) -> Result<Datum> {
+    pub(super) async fn source_value(&mut self, source: &ColumnSource, input: &[Datum]) -> Result<Datum> {
         let ColumnSource::Steps(steps) = source else {
             return column_value(self.cx, &self.eval, source, input, input).await;
         };
