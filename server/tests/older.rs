@@ -5,6 +5,7 @@ mod bindings;
 mod gin;
 pub(crate) mod partitions;
 mod sagas;
+mod stale_indexes;
 
 use crate::support::{connect, options};
 use server::cli::Restore;

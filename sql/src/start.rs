@@ -1,7 +1,9 @@
-//! Puts the layers of a node together. `migration`, `sagas`: what it does to the tables of older builds first.
+//! Puts the layers of a node together. `migration`, `upgrades`: what it does to the tables of older builds first.
 
+mod indexes;
 mod migration;
 mod sagas;
+mod upgrades;
 
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
@@ -15,7 +17,7 @@ pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> 
     let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
     let node = SqlNode::load(db, options, engine).await?;
     migration::run(&node).await;
-    sagas::run(&node).await;
+    upgrades::run(&node).await;
     jobs::start(&node);
     batch::columnar::start(&node)?;
     analyze::automatic::start(&node);

@@ -82,11 +82,12 @@ pub use scope::{not_assigned, system_column_name, system_column_number, system_c
 pub use security::{bind_policy, bind_policy_shown, names_in_policy, refuse_silence};
 pub use stored::bind_unread;
 pub use stored::{bind_stored, bind_stored_again};
+pub use stored::bind_unread;
 pub(crate) use stored::{bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};
 pub use updatable::Layer;
 pub use user_call::{concrete_function, runs_statements};
-pub use volatility::{changes, may_change};
+pub use volatility::{changes, may_change, text_cast_types};
 pub use walk::{same as same_expr, same_over};
 
 use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
@@ -119,6 +120,8 @@ pub struct ParamTypes {
     conflict: NameConflict,
     /// The collations of the first parameters; only linguistic ones count.
     collations: Vec<Oid>,
+    /// The types that the first parameters were declared with; only domains count.
+    domains: Vec<Oid>,
 }
 
 /// What a name means that is a parameter's and a column's.
@@ -564,6 +567,8 @@ struct Binder<'a> {
     bindings: OnceCell<Bindings>,
     /// The tree is for its text alone: calls have the arguments that were written.
     as_written: bool,
+    /// Inside the arguments of a call that `depends_on_domains`.
+    needs_domains: bool,
     /// The tree is that of a definition and does not run: no policy is a part of it.
     is_unread: bool,
     /// Whose row security counts: that of the session's role, or of a view's owner.
@@ -593,6 +598,7 @@ impl<'a> Binder<'a> {
             names: Naming::Current,
             bindings: OnceCell::new(),
             as_written: false,
+            needs_domains: false,
             is_unread: false,
             role: session.role,
             guarded: Vec::new(),

@@ -276,6 +276,11 @@ impl CatalogSnapshot {
         base
     }
 
+    /// `ArrayValue::element_for` of a declared element type.
+    pub(crate) fn value_element(&self, declared: Oid) -> Oid {
+        crate::types::ArrayValue::element_for(declared, self.base_type(TypeRef::of(declared)).oid)
+    }
+
     /// The type whose operator classes serve a type: enums share one, rows another, arrays a third.
     pub fn class_type(&self, ty: Oid) -> Oid {
         let base = self.base_type(TypeRef::of(ty)).oid;

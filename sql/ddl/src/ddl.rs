@@ -8,6 +8,7 @@
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
 //! - `hint`: what is said about storage and replicas, and changes no answer; `logged` is of that kind.
+//! - `storage_parameter`: the values in `WITH (…)`.
 //! - `method`: the store that a table lies in.
 //! - `dependency`: what stands and falls with what; `drop` follows it.
 //! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
@@ -72,6 +73,7 @@ mod sequence;
 mod setting;
 mod statement;
 mod statistics;
+mod storage_parameter;
 mod stored;
 mod table;
 mod template;
@@ -85,6 +87,7 @@ mod view;
 mod volatility;
 
 pub use database::is_template;
+pub use index::reindex::rebuild_index;
 pub use migrate::migrate;
 pub use restore::database_scope;
 pub use schema::create_own as create_own_schema;

@@ -13,6 +13,7 @@
 //! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint;
 //! `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy.
+//! `stale_index`: indexes that an older build has filled by other rules.
 
 mod codec;
 mod columnar;
@@ -22,6 +23,7 @@ mod index;
 mod inverted;
 mod nested;
 mod partitions;
+pub(crate) mod stale_index;
 mod successor;
 mod system;
 mod usage;

@@ -90,7 +90,12 @@ pub fn receive(ty: Oid, bytes: &[u8], info: &SessionInfo) -> Result<Datum> {
 
 /// Appends a value's text form.
 pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
-    CallContext::new(info, &info.catalog).io().output(ty, value, out);
+    let call = CallContext::new(info, &info.catalog);
+    match value {
+        // No setting changes their text.
+        Datum::Int4(_) | Datum::Int8(_) | Datum::Text(_) => call.io().output(ty, value, out),
+        _ => call.with_current(|call| call.io().output(ty, value, out)),
+    }
 }
 
 /// Appends a value's binary form.

@@ -334,6 +334,8 @@ pub enum SequenceOption {
     OwnedBy(Option<ObjectName>),
     /// The name of an identity column's sequence.
     Name(ObjectName),
+    /// LOGGED or UNLOGGED, for an identity column's sequence that differs from its table.
+    Logged(bool),
 }
 
 /// The triggers that ENABLE and DISABLE TRIGGER mean.
@@ -777,6 +779,10 @@ fn sequence_option(c: &mut Cursor<'_>) -> Result<Option<SequenceOption>> {
         SequenceOption::OwnedBy(Some(c.object_name()?))
     } else if c.take(&["sequence", "name"]) {
         SequenceOption::Name(c.object_name()?)
+    } else if c.take(&["logged"]) {
+        SequenceOption::Logged(true)
+    } else if c.take(&["unlogged"]) {
+        SequenceOption::Logged(false)
     } else {
         return Ok(None);
     }))

@@ -124,6 +124,7 @@ impl Oid {
     pub const ANYARRAY: Oid = Oid(2277);
     pub const VOID: Oid = Oid(2278);
     pub const TRIGGER: Oid = Oid(2279);
+    pub const EVENT_TRIGGER: Oid = Oid(3838);
     pub const ANYELEMENT: Oid = Oid(2283);
     pub const RECORD_ARRAY: Oid = Oid(2287);
     pub const ANYNONARRAY: Oid = Oid(2776);

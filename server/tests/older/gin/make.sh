@@ -1,27 +1,9 @@
 #!/usr/bin/env bash
 # make.sh BINARY [PORT]: kept.tar.gz, with the folder `data` of a build whose GIN indexes have no entries.
-set -eu
-here=$(cd "$(dirname "$0")" && pwd) binary=$1 port=${2:-22433}
-place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)
-trap 'kill -9 $server 2>/dev/null || true; rm -rf "$place"' EXIT
-ask() { psql -h 127.0.0.1 -p "$port" -U postgres -Xq -v ON_ERROR_STOP=1 "$@"; }
-
-"$binary" start --data-dir "$place/data" --insecure --memory 256MiB --sql-addr "127.0.0.1:$port" \
-  --http-addr "127.0.0.1:$((port + 1))" > "$place/out" 2>&1 &
-server=$!
-until ask -c 'SELECT 1' > /dev/null 2>&1; do kill -0 $server; sleep 0.1; done
-ask <<'SQL'
+here=$(dirname "$0")
+exec "$here/../make-data.sh" "$here" "$@" <<'SQL'
 CREATE TABLE doc (id int PRIMARY KEY, body jsonb, tags int[]);
 CREATE INDEX doc_body ON doc USING gin (body);
 CREATE INDEX doc_tags ON doc USING gin (tags);
 INSERT INTO doc SELECT n, jsonb_build_object('n', n % 100), ARRAY[n % 100] FROM generate_series(1, 300) n;
 SQL
-kill -INT $server; wait $server
-
-cd "$place"
-rm -f data/LOCK data/lsm/LOCK data/lsm/LOG data/lsm/LOG.old.*
-# Space that was allocated ahead holds zeros: what lies behind the last record can go.
-for segment in data/log/*.log; do
-  truncate -s "$(perl -0777 -ne 's/\0+\z//; print length($_) + 4096' "$segment")" "$segment"
-done
-tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - data | gzip -9n > "$here/kept.tar.gz"

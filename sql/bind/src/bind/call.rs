@@ -59,7 +59,11 @@ impl Binder<'_> {
         {
             return Ok(special);
         }
-        let args = self.arguments(call)?;
+        let needs_domains = self.depends_on_domains(schema, &name.value);
+        let outer = std::mem::replace(&mut self.needs_domains, needs_domains);
+        let args = self.arguments(call);
+        self.needs_domains = outer;
+        let args = args?;
         if let Some(function) = self.stored_function(at).or_else(|| self.kept_function(&name.value)) {
             if args.names.iter().all(Option::is_none)
                 && let Some(found) = self.as_called(function, args.values.len(), args.variadic)

@@ -73,6 +73,7 @@ impl Binder<'_> {
         };
         let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
         let params = params.with_collations(args.iter().map(|arg| arg.ty.collation).collect());
+        let params = params.with_domains(function.args.iter().map(|arg| arg.ty.oid).collect());
         let mut params = match function.language {
             FunctionLanguage::Sql => params.behind_columns(),
             FunctionLanguage::PlPgSql | FunctionLanguage::Internal => params,

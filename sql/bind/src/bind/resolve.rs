@@ -390,15 +390,7 @@ impl<'a> Binder<'a> {
         at: Offset,
     ) -> Result<(Vec<Expr>, Oid)> {
         let have: Vec<Oid> = args.iter().map(|a| a.ty.oid).collect();
-        let mut bindings = self.polymorphic(&have, declared).unwrap_or_default();
-        // An array of a domain does not know that its elements are equal with different bytes.
-        if result == Oid::BOOL
-            && !self.as_written
-            && let Some(base @ (Oid::CITEXT | Oid::JSONB | Oid::BPCHAR)) =
-                bindings.any.map(|ty| self.base_type(TypeRef::of(ty)).oid)
-        {
-            bindings.any = Some(base);
-        }
+        let bindings = self.polymorphic(&have, declared).unwrap_or_default();
         let undetermined = || {
             place(
                 SqlError::new(

@@ -36,7 +36,7 @@ impl Binder<'_> {
             let message = format!("could not find array type for data type {}", self.type_label(element));
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
         };
-        let kind = ExprKind::Array { element, items: bound, nested };
+        let kind = ExprKind::Array { element: self.catalog.value_element(element), items: bound, nested };
         Ok(Expr::new(kind, self.ty(array)).with_at(at))
     }
 
@@ -62,7 +62,11 @@ impl Binder<'_> {
             });
         }
         let nested = nested || bound.iter().any(|b| b.ty.oid == target.oid);
-        Ok(Expr::new(ExprKind::Array { element, items: bound, nested }, target).with_at(at))
+        Ok(Expr::new(
+            ExprKind::Array { element: self.catalog.value_element(element), items: bound, nested },
+            target,
+        )
+        .with_at(at))
     }
 
     /// `ROW(…)`, which begins at `at`, or `(…)`.

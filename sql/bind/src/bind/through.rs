@@ -101,7 +101,8 @@ impl Binder<'_> {
     }
 
     fn view_default(&self, column: &Column) -> Result<Option<Expr>> {
-        let Some(text) = &column.default else { return Ok(None) };
+        let of_domain = || self.catalog.domain(column.ty.oid)?.default.as_ref();
+        let Some(text) = column.default.as_ref().or_else(of_domain) else { return Ok(None) };
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
         let mut cx = BindContext { catalog, search_path, session, params: &mut ParamTypes::default() };
         bind_expr_text(&mut cx, text, None, Some(column.ty)).map(Some)

@@ -43,3 +43,18 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
     });
     found
 }
+
+/// The types whose input or output function an expression calls for values other than literals.
+pub(crate) fn text_cast_types(expr: &Expr) -> Vec<Oid> {
+    let mut types = vec![];
+    expr.walk(&mut |e| match &e.kind {
+        ExprKind::Call { function: TEXT_AND_ANY | ANY_AND_TEXT, args, .. } => {
+            types.extend(args.iter().map(|arg| arg.ty.oid));
+        }
+        ExprKind::Cast { kind: CastKind::InOut, arg, .. } if arg.ty.oid != Oid::UNKNOWN => {
+            types.extend([arg.ty.oid, e.ty.oid]);
+        }
+        _ => {}
+    });
+    types
+}

@@ -266,6 +266,8 @@ impl Binder<'_> {
                 return Err(place(error, value.at));
             }
             let value = binder.coerce(value, offset, CastContext::Implicit)?;
+            let is_time = key.expr.ty.oid == Oid::TIME && !binder.as_written;
+            let value = if is_time { binder.without_days(value)? } else { value };
             let operator = if preceding != key.descending { "-" } else { "+" };
             let limit = binder.operator(operator, range_key.clone(), value.clone(), value.at)?;
             let limit = binder.past_infinity(limit, &value, is_lower)?;
@@ -277,6 +279,13 @@ impl Binder<'_> {
         let (end, last) = bound(self, end, key.descending)?;
         let range = Some(Box::new(FrameRange { key: range_key, start: first, end: last }));
         Ok(Frame { mode: FrameMode::Range, start, end, range, ..default_frame() })
+    }
+
+    /// An interval without its months and days, which do not move a time of day.
+    fn without_days(&mut self, interval: Expr) -> Result<Expr> {
+        let (unit, at) = (self.literal(Datum::text("day"), Oid::TEXT, None)?, interval.at);
+        let days = self.call_named("date_trunc", vec![unit, interval.clone()], at)?;
+        self.operator("-", interval, days, at)
     }
 
     /// Infinity less infinity is no number: as a limit it keeps no number out.

@@ -39,6 +39,9 @@ pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializabl
 /// Sessions would begin with other settings than ALTER SYSTEM has stored.
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
+/// Older builds would compute other entries for some expression indexes (`table::stale_index`).
+pub(crate) const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
+
 /// The rows of a partition would be looked for in its partitioned table, those of an heir not at all. Tables that are
 /// not migrated yet do not have it: older members of a cluster may still come to lead.
 pub const FAMILIES: Feature = Feature {
@@ -173,6 +176,7 @@ pub const FEATURES: &[Feature] = &[
     },
     // Whoever writes the first of them names it: they are none of the catalog's records.
     LARGE_OBJECTS_FEATURE,
+    INDEX_EXPRESSIONS,
     PREPARED_SERIALIZABLE,
     SYSTEM_SETTINGS,
     Feature {

@@ -32,11 +32,9 @@ pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
         return true;
     }
     if let Some(element) = element_of(ty, catalog) {
-        // An array names its elements' domain, which does not say how to read them.
+        // Older builds would encode the keys of such an array by its domain.
         let base = catalog.base_type(TypeRef::of(element)).oid;
-        let is_told = base == element
-            || !matches!(base, Oid::JSONB | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT | Oid::TSVECTOR);
-        return is_told && key_kind_of(base, catalog).is_some();
+        return catalog.value_element(element) == element && key_kind_of(base, catalog).is_some();
     }
     let has_key = |shape: std::sync::Arc<types::RowShape>| {
         shape.fields.iter().all(|field| key_kind_of(field.base.oid, catalog).is_some())

@@ -3,7 +3,8 @@
 use super::rewrite;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromColumn, FromIndex, FromItem, FromKind, JoinKind, Query, TABLE_OID, Target,
+    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query,
+    TABLE_OID, Target,
 };
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -29,8 +30,8 @@ pub fn expand_ranges(query: &mut Query) -> Result<()> {
     let mut absent = vec![];
     query.from.iter().for_each(|item| may_be_absent(item, false, &mut absent));
     let rows = (0..query.ranges.len() as u32).map(FromIndex);
-    let rows = rows.map(|range| (range, whole_row(query, range, absent.contains(&range))));
-    let meanings = Meanings { joins, rows: rows.collect() };
+    let rows = rows.map(|range| Ok((range, whole_row(query, range, absent.contains(&range))?)));
+    let meanings = Meanings { joins, rows: rows.collect::<Result<_>>()? };
     rewrite::query(query, 0, &mut |e, depth| expand(e, depth, &meanings))
 }
 
@@ -63,42 +64,78 @@ fn may_be_absent(item: &FromItem, absent: bool, out: &mut Vec<FromIndex>) {
 }
 
 /// The columns as a row; NULL where there is none, which is not a row of nulls.
-fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Expr {
+fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Result<Expr> {
     let column = |number| ExprKind::Column(ColumnRef { levels_up: 0, range, column: number });
     let entry = &query.ranges[range.0 as usize];
     let fields = entry.columns.iter().map(|c| Expr::new(column(c.number), c.ty)).collect();
     let record = TypeRef::of(Oid::RECORD);
     let row = Expr::new(ExprKind::Row(fields), record);
     if !may_be_absent {
-        return row;
+        return Ok(row);
     }
     // Every row of a table has the table's number. Without a witness a row of nulls passes for none.
     let witness = match entry.kind {
         FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
-        _ => add_witness(query, range).unwrap_or_else(|| row.clone()),
+        _ => add_witness(query, range)?.unwrap_or_else(|| row.clone()),
     };
     let is_null = ExprKind::IsNull { arg: Box::new(witness), negated: false };
     let none = Expr::new(ExprKind::Const(Datum::Null), record);
     let arms = vec![(Expr::new(is_null, TypeRef::of(Oid::BOOL)), none)];
-    Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(row)) }, record)
+    Ok(Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(row)) }, record))
 }
 
-/// Gives a subquery whose whole row is read one more column, which is null only where a join finds no row.
-fn add_witness(query: &mut Query, range: FromIndex) -> Option<Expr> {
+/// Gives a range whose whole row is read one more column, which is null only where a join finds no row.
+fn add_witness(query: &mut Query, range: FromIndex) -> Result<Option<Expr>> {
     let mut is_read = false;
     query.for_each_query(0, &mut |inner, levels_up| {
         let is_row = |e: &Expr| matches!(e.kind, ExprKind::Column(c) if c == ColumnRef { levels_up, range, column: 0 });
         inner.for_each_expr(&mut |e| is_read |= rewrite::any(e, &is_row));
     });
-    let entry = &mut query.ranges[range.0 as usize];
-    let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { return None };
-    if !is_read || inner.set_op.is_some() || inner.targets.len() != entry.columns.len() {
-        return None;
+    if !is_read {
+        return Ok(None);
     }
-    let (ty, number) = (TypeRef::of(Oid::BOOL), entry.columns.len() as i16 + 1);
-    inner.targets.push(Target::of(Expr::constant(Datum::Bool(true), ty)));
+    let entry = &mut query.ranges[range.0 as usize];
+    let (ty, number) = (TypeRef::of(Oid::INT8), entry.columns.len() as i16 + 1);
+    let witness = Target::of(Expr::constant(Datum::Int8(1), ty));
+    match &mut entry.kind {
+        FromKind::Functions { ordinality: ordinality @ false, .. } => *ordinality = true,
+        FromKind::Subquery { query: inner, .. }
+            if inner.set_op.is_none() && inner.targets.len() == entry.columns.len() =>
+        {
+            inner.targets.push(witness);
+        }
+        FromKind::Subquery { .. } | FromKind::Cte { .. } | FromKind::Given(_) => {
+            wrap_in_subquery(entry, witness)?
+        }
+        // The others have a column that is never null.
+        _ => return Ok(None),
+    }
     entry.columns.push(FromColumn { name: String::new(), ty, number });
-    Some(Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: number }), ty))
+    Ok(Some(Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: number }), ty)))
+}
+
+/// Replaces a range with `(SELECT *, extra FROM range)`.
+fn wrap_in_subquery(entry: &mut FromEntry, extra: Target) -> Result<()> {
+    let range = FromIndex(0);
+    let mut query =
+        Query { ranges: vec![entry.clone()], from: vec![FromItem::Range(range)], ..Query::default() };
+    rewrite::shift_ctes(&mut query, 0)?;
+    rewrite::query(&mut query, 0, &mut |e, depth| {
+        if let ExprKind::Column(column) = &mut e.kind {
+            column.levels_up += u16::from(column.levels_up >= depth);
+        }
+        Ok(())
+    })?;
+    let column = |c: &FromColumn| {
+        Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column: c.number }), c.ty)
+    };
+    query.targets = entry.columns.iter().map(column).map(Target::of).chain([extra]).collect();
+    let lateral = match &mut query.ranges[0].kind {
+        FromKind::Subquery { lateral, .. } => std::mem::take(lateral),
+        _ => false,
+    };
+    entry.kind = FromKind::Subquery { query: Box::new(query), lateral };
+    Ok(())
 }
 
 /// The replacement comes from the query that owns the range, so its own columns are as many levels up.

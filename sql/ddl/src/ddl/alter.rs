@@ -267,6 +267,7 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
         }
         (Descriptor::Index(found), AlterAction::SetOptions(options)) => {
             options.iter().try_for_each(|(name, _)| index::check_option(found.method, name))?;
+            super::storage_parameter::check_values(options)?;
             let mut index = found.clone();
             set_options(&mut index.options, options);
             change::replace(cx, Descriptor::Index(index)).await
@@ -310,6 +311,15 @@ async fn set_owner(oid: Oid, role: &RoleName, cx: &mut ExecContext<'_>) -> Resul
 async fn set_schema(oid: Oid, schema: &Ident, cx: &mut ExecContext<'_>) -> Result<()> {
     let schema = new_schema(schema, cx)?;
     let catalog = cx.txn.catalog().snapshot();
+    // An older build may have moved the sequence away: it can return to its table.
+    if let Some(sequence) = catalog.sequence(oid)
+        && let Some(table) = sequence.owned_by.and_then(|(table, _)| catalog.table(table))
+        && table.schema != schema
+    {
+        let detail = format!("Sequence \"{}\" is linked to table \"{}\".", sequence.name, table.name);
+        let message = "cannot move an owned sequence into another schema";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+    }
     let parts = catalog.objects().filter(|d| match &***d {
         Descriptor::Index(index) => index.table == oid,
         Descriptor::Sequence(s) => s.owned_by.is_some_and(|(table, _)| table == oid),

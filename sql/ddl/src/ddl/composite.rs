@@ -93,7 +93,7 @@ fn sorted_by(catalog: &CatalogSnapshot, ty: Oid) -> Option<&str> {
 }
 
 /// Whether values of a type are, or have inside, values of another one.
-fn holds(catalog: &CatalogSnapshot, ty: Oid, wanted: Oid) -> bool {
+pub(super) fn holds(catalog: &CatalogSnapshot, ty: Oid, wanted: Oid) -> bool {
     if ty < Oid::FIRST_USER || ty == wanted {
         return ty == wanted;
     }

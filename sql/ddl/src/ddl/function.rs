@@ -117,8 +117,9 @@ pub(super) fn described(
         (true, []) => TypeRef::of(Oid::VOID),
         (true, _) => TypeRef::of(Oid::RECORD),
     };
-    if create.language == FunctionLanguage::Sql && returns.oid == Oid::TRIGGER {
-        let message = "SQL functions cannot return type trigger";
+    if create.language == FunctionLanguage::Sql && matches!(returns.oid, Oid::TRIGGER | Oid::EVENT_TRIGGER) {
+        let message =
+            format!("SQL functions cannot return type {}", crate::types::format_type(returns.oid, -1));
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     }
     let mut function = FunctionDescriptor {

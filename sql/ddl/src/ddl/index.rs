@@ -7,6 +7,7 @@ use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::{binding, change, dependency, online, rewrite, volatility};
 use crate::bind::{Kept, Names, bind_stored_condition, bind_stored_expr, output_type};
+use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{
     AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
 };
@@ -16,6 +17,7 @@ use crate::parse::keys::{index_option, unmarked};
 use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
+use crate::table::stale_index::depends_on_version;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -119,14 +121,8 @@ fn option(expr: &Expr) -> Result<(String, String)> {
 }
 
 fn checked_options(method: AccessMethod, options: Vec<(String, String)>) -> Result<Vec<(String, String)>> {
-    for (at, (name, value)) in options.iter().enumerate() {
-        check_option(method, name)?;
-        if options[..at].iter().any(|(earlier, _)| earlier == name) {
-            let message = format!("parameter \"{name}\" specified more than once");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-        }
-        refuse_beyond(method, name, value)?;
-    }
+    options.iter().try_for_each(|(name, _)| check_option(method, name))?;
+    super::storage_parameter::check_values(&options)?;
     Ok(options)
 }
 
@@ -150,27 +146,6 @@ pub(super) fn check_option(method: AccessMethod, name: &str) -> Result<()> {
     }
     let message = format!("unrecognized parameter \"{name}\"");
     Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
-}
-
-/// 22023 for a number that an option does not take.
-fn refuse_beyond(method: AccessMethod, name: &str, value: &str) -> Result<()> {
-    let (least, most) = match (method, name) {
-        (_, "fillfactor") => (10, 100),
-        (AccessMethod::Hnsw, "m") => (2, 100),
-        (AccessMethod::Hnsw, "ef_construction") => (4, 1000),
-        (AccessMethod::IvfFlat, "lists") => (1, 32768),
-        _ => return Ok(()),
-    };
-    let number: Option<i32> = value.parse().ok();
-    let invalid = |message| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
-    match number {
-        Some(number) if (least..=most).contains(&number) => Ok(()),
-        Some(number) => {
-            let detail = format!("Valid values are between \"{least}\" and \"{most}\".");
-            Err(invalid(format!("value {number} out of bounds for option \"{name}\"")).with_detail(detail))
-        }
-        None => Err(invalid(format!("invalid value for integer option \"{name}\": {value}"))),
-    }
 }
 
 /// An index to be made: everything but what `add` knows.
@@ -275,7 +250,9 @@ fn refuse_changing(
     if reads_system {
         return Err(over_system_column());
     }
-    if volatility::kept_may_change(cx, table, text, bound)? {
+    if volatility::kept_may_change(cx, table, text, bound)?
+        || volatility::has_mutable_text_cast(cx, table, text)?
+    {
         return Err(SqlError::new(
             SqlState::INVALID_OBJECT_DEFINITION,
             format!("functions in index {what} must be marked IMMUTABLE"),
@@ -450,8 +427,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
         database: table.database,
         schema: table.schema,
         table: table.oid,
-        number: table.next_index_number,
-        ..new.built_anew()
+        ..for_build(cx, &table, IndexDescriptor { number: table.next_index_number, ..new })?
     };
     let has_entries = index.has_entries();
     table.next_index_number += 1;
@@ -461,6 +437,19 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, table: Oid, NewIndex(new): New
         rewrite::fill_index(cx, &table, oid).await?;
     }
     Ok(oid)
+}
+
+/// The descriptor of an index that is about to be filled. Locks out the builds that would compute other entries for it.
+pub(super) fn for_build(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    index: IndexDescriptor,
+) -> Result<IndexDescriptor> {
+    let index = index.built_anew();
+    if depends_on_version(&index, table, cx.txn.catalog().snapshot())? {
+        cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
+    }
+    Ok(index)
 }
 
 /// 2BP01 for an index that goes only with the partitioned one that it is a part of.

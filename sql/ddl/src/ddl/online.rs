@@ -102,10 +102,9 @@ async fn begin(
         database: table.database,
         schema: table.schema,
         table: table.oid,
-        // To take the table's next number would change the table, and fail those who are writing it.
-        number: oid.0,
         state: IndexState::WriteOnly,
-        ..new.built_anew()
+        // To take the table's next number would change the table, and fail those who are writing it.
+        ..super::index::for_build(cx, table, IndexDescriptor { number: oid.0, ..new })?
     };
     change::create(cx, Descriptor::Index(index)).await?;
     start(cx, table, JobRecord { id: oid, ..job })

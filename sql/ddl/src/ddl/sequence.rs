@@ -10,6 +10,8 @@ use crate::parse::definition::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
 
+const OTHER_SCHEMA: &str = "sequence must be in same schema as table it is linked to";
+
 pub(super) async fn create(
     name: &ObjectName,
     (is_temporary, unlogged): (bool, bool),
@@ -77,7 +79,7 @@ fn owner_column(
         return refused("sequence must have same owner as table it is linked to");
     }
     if table.schema != sequence.schema {
-        return refused("sequence must be in same schema as table it is linked to");
+        return refused(OTHER_SCHEMA);
     }
     let column = table.column_named(&column).ok_or_else(|| {
         SqlError::new(
@@ -86,6 +88,18 @@ fn owner_column(
         )
     })?;
     Ok((table.oid, column.number))
+}
+
+/// `SEQUENCE NAME [schema.]name`.
+fn name_in_schema(name: &ObjectName, sequence: &SequenceDescriptor, cx: &ExecContext<'_>) -> Result<String> {
+    let mut all = parts(name)?;
+    if let [.., schema, _] = &all[..]
+        && !(sequence.temporary && schema == "pg_temp")
+        && names::schema_named(schema, cx)? != sequence.schema
+    {
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, OTHER_SCHEMA));
+    }
+    Ok(all.pop().unwrap_or_default())
 }
 
 /// An ascending sequence with the defaults of its type.
@@ -123,7 +137,8 @@ pub(super) async fn apply(
             SequenceOption::OwnedBy(owner) => {
                 sequence.owned_by = owner.as_ref().map(|o| owner_column(o, sequence, cx)).transpose()?;
             }
-            SequenceOption::Name(name) => sequence.name = parts(name)?.pop().unwrap_or_default(),
+            SequenceOption::Name(name) => sequence.name = name_in_schema(name, sequence, cx)?,
+            SequenceOption::Logged(logged) => sequence.unlogged = !logged && !sequence.temporary,
         }
     }
     if sequence.increment == 0 {

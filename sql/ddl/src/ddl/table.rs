@@ -186,7 +186,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
     }
-    Ok(())
+    super::storage_parameter::check_values(options)
 }
 
 /// Makes the row layout of the columns as they are now the newest one.

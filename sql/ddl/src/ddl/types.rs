@@ -2,7 +2,7 @@
 
 use super::names::{display, fold, missing, new_schema, parts, path, usable_schema};
 use super::stored::{granted_text, kept_value};
-use super::{change, composite, drop, owner, rewrite, temporary};
+use super::{change, composite, drop, owner, rewrite, temporary, volatility};
 use crate::catalog::{
     CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
@@ -77,7 +77,8 @@ pub(super) async fn add_at(
 
 pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_>) -> Result<()> {
     let base = binding::collated(cx, usable_type(cx, &create.base)?, create.collation.as_ref())?;
-    let mut domain = Domain { base, not_null: create.not_null, default: None, checks: vec![] };
+    let default = cx.txn.catalog().snapshot().domain(base.oid).and_then(|parent| parent.default.clone());
+    let mut domain = Domain { base, not_null: create.not_null, default, checks: vec![] };
     if let Some(default) = &create.default {
         let text = kept_value(cx, default.to_string(), None, base)?;
         bind_default(cx, &text, base)?;
@@ -220,6 +221,7 @@ async fn alter_labels(
             if labels.contains(to) {
                 return Err(taken(to));
             }
+            volatility::reject_stored_labels(cx.txn.catalog().snapshot(), ty.oid)?;
             labels[at].clone_from(to);
         }
         AlterAction::AddValue { label, if_not_exists, place: beside } => {
@@ -281,8 +283,7 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
             domain.default = text;
         }
         AlterAction::NotNull { on, .. } => {
-            domain.not_null = *on;
-            if *on {
+            if !std::mem::replace(&mut domain.not_null, *on) && *on {
                 check_rows(cx, oid, domain, None).await?;
             }
         }
@@ -358,6 +359,17 @@ async fn check_rows(
         let base = |of: &Oid| Some(cx.txn.catalog().snapshot().domain(*of)?.base.oid);
         let of_domain =
             |column: &&Column| std::iter::successors(Some(column.ty.oid), base).any(|it| it == ty);
+        let catalog = cx.txn.catalog().snapshot();
+        let is_container =
+            |column: &&Column| !of_domain(column) && composite::holds(catalog, column.ty.oid, ty);
+        if let Some(column) = table.live_columns().find(is_container) {
+            let name = Names { catalog, session: cx.info }.format_type(ty, -1);
+            let message = format!(
+                "cannot alter type \"{name}\" because column \"{}.{}\" uses it",
+                table.name, column.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
         let columns: Vec<Column> = table.live_columns().filter(of_domain).cloned().collect();
         if columns.is_empty() {
             continue;

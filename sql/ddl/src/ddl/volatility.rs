@@ -1,11 +1,13 @@
 //! Indexes and generated columns need expressions that always have the same value for the same row.
 
 use super::binding::with_binder;
-use crate::Result;
-use crate::bind::{bind_with_calls, changes, may_change};
-use crate::catalog::TableDescriptor;
+use super::composite::holds;
+use crate::bind::{bind_stored_shown, bind_with_calls, changes, may_change, text_cast_types};
+use crate::catalog::{CatalogSnapshot, Descriptor, ExpressionOwner, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Expr;
+use crate::registry::{Registry, Volatility};
+use crate::{Oid, Result, SqlError, SqlState};
 
 /// As `may_change`, for an expression that is kept as `text`. What a function of the user says of itself goes before what
 /// its body does.
@@ -22,4 +24,47 @@ pub(super) fn kept_may_change(
     let is_immutable = |function| catalog.function(function).is_some_and(|f| f.volatility == 'i');
     let calls = with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, Some(table), None))?;
     Ok(changes(&calls, &is_immutable))
+}
+
+/// Whether a stored expression casts between text and a type whose text depends on the catalog or on settings, such as
+/// an enum, an array or a row.
+pub(super) fn has_mutable_text_cast(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    text: &str,
+) -> Result<bool> {
+    let calls = with_binder(cx, |bind_cx| bind_with_calls(bind_cx, text, Some(table), None))?;
+    let registry = Registry::get();
+    let is_mutable = |ty: Oid| {
+        let output = registry.type_by_oid(ty).and_then(|row| registry.proc(row.output));
+        output.map_or(ty >= Oid::FIRST_USER, |output| output.volatility != Volatility::Immutable)
+    };
+    Ok(text_cast_types(&calls).into_iter().any(is_mutable))
+}
+
+/// 0A000 if a generated column, a partition key or an index was computed from the text of an enum's labels.
+pub(super) fn reject_stored_labels(catalog: &CatalogSnapshot, ty: Oid) -> Result<()> {
+    for object in catalog.objects() {
+        let table = match &**object {
+            Descriptor::Table(table) => Some(table),
+            Descriptor::Index(index) => catalog.table(index.table),
+            _ => continue,
+        };
+        let mut types = vec![];
+        object.for_each_expression(&mut |owner, text| {
+            // An expression that does not bind reports that to the users of its table.
+            if matches!(owner, ExpressionOwner::Object | ExpressionOwner::Generated(_))
+                && let Ok(expr) = bind_stored_shown(catalog, text, table, None)
+            {
+                types.extend(text_cast_types(&expr));
+            }
+        });
+        if types.into_iter().any(|cast| holds(catalog, cast, ty)) {
+            let message =
+                format!("cannot rename an enum label because \"{}\" stores its text", object.name());
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                .with_hint("Drop the index or generated column, and create it again afterwards."));
+        }
+    }
+    Ok(())
 }

@@ -101,7 +101,12 @@ impl<'a> End<'a> {
             let Some(Descriptor::Index(old)) = old else { return Ok(false) };
             self.abandon_built(&Descriptor::Index(old.clone()));
             self.remove(&Descriptor::Index(index.clone()))?;
-            index = IndexDescriptor { number: index.number, inverted: index.inverted, ..old };
+            index = IndexDescriptor {
+                number: index.number,
+                inverted: index.inverted,
+                expression_version: index.expression_version,
+                ..old
+            };
         }
         index.state = IndexState::Public;
         self.put(Descriptor::Index(index))?;

@@ -16,13 +16,17 @@ fn refused(message: &str) -> SqlError {
 type Bounds = (Option<i32>, Option<i32>);
 
 /// See `ir::ARRAY_STORE` for the arguments.
-pub(super) fn store(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+pub(super) fn store(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let [container, value, Datum::Oid(element), shape, places @ ..] = args else {
         return Err(SqlError::internal("arguments of an assignment to an element"));
     };
     let mut array = match container {
         Datum::Array(array) => (**array).clone(),
-        _ => ArrayValue { element: *element, dims: Default::default(), items: Vec::new() },
+        _ => ArrayValue {
+            element: cx.io().value_element(*element),
+            dims: Default::default(),
+            items: Vec::new(),
+        },
     };
     let mut places = places.iter();
     let mut next = || match places.next() {

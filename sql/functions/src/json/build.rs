@@ -14,7 +14,7 @@ fn to_tree(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<Json> {
     Ok(match value {
         Datum::Null => Json::Null,
         Datum::Bool(value) => Json::Bool(*value),
-        Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_) if ty != Oid::MONEY => {
+        Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_) if !matches!(ty, Oid::MONEY | Oid::XID8) => {
             Json::Number(Numeric::from_i64(args::integer(value)?))
         }
         Datum::Numeric(number) if number.is_finite() => Json::Number(number.clone()),
@@ -65,12 +65,9 @@ pub(crate) fn iso(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> String {
     let shown = Io::new(&fmt).to_text(ty, value).unwrap_or_default();
     let mut shown = shown.replacen(' ', "T", usize::from(matches!(value, Datum::Timestamp(_))));
     // A whole-hour offset is written with its minutes.
-    let short = ty == Oid::TIMESTAMPTZ
-        && shown.len() > 3
-        && shown.as_bytes().get(shown.len() - 3).is_some_and(|b| matches!(b, b'+' | b'-'));
-    if short {
-        let era = shown.strip_suffix(" BC").map(str::len);
-        shown.insert_str(era.unwrap_or(shown.len()), ":00");
+    let before_era = shown.trim_end_matches(" BC").as_bytes();
+    if ty == Oid::TIMESTAMPTZ && matches!(before_era, [.., b'+' | b'-', _, _]) {
+        shown.insert_str(before_era.len(), ":00");
     }
     shown
 }

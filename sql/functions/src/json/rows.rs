@@ -176,7 +176,11 @@ fn array_of(cx: &KernelContext<'_>, element: TypeRef, items: Vec<Source<'_>>) ->
     if values.is_empty() {
         dims.clear();
     }
-    Ok(Datum::Array(Arc::new(ArrayValue { element: element.oid, dims, items: values })))
+    Ok(Datum::Array(Arc::new(ArrayValue {
+        element: cx.io().value_element(element.oid),
+        dims,
+        items: values,
+    })))
 }
 
 fn flatten(

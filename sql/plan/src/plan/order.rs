@@ -84,7 +84,7 @@ pub fn key_class(ty: Oid, catalog: &CatalogSnapshot) -> Result<KeyClass> {
         return Ok(KeyClass::Native);
     }
     let encoded = match element_of(ty, catalog) {
-        Some(element) => key_class(element, catalog).is_ok(),
+        Some(element) => key_class(catalog.base_type(TypeRef::of(element)).oid, catalog).is_ok(),
         None => {
             let nested = ty == Oid::JSONB || Registry::get().range(ty).is_some();
             nested || key_kind(ty).is_some() || is_enum(ty, catalog) || catalog.is_row_type(ty)

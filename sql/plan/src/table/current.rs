@@ -15,6 +15,8 @@ use std::sync::Arc;
 pub(super) struct UserTypes {
     enums: Vec<Arc<Descriptor>>,
     rows: Vec<(Oid, Arc<RowShape>)>,
+    /// Domains that the arrays of older builds name, each with the element type that replaces it.
+    elements: Vec<(Oid, Oid)>,
     /// Another number for other definitions.
     pub(super) version: u64,
 }
@@ -33,6 +35,7 @@ impl UserTypes {
             (ty, shape.slots, &shape.names).hash(&mut hasher);
             shape.fields.iter().for_each(|field| field.number.hash(&mut hasher));
         }
+        all.elements.iter().for_each(|pair| pair.hash(&mut hasher));
         all.version = hasher.finish();
         all
     }
@@ -43,6 +46,8 @@ impl UserTypes {
             return;
         }
         if let Some(element) = catalog.user_array_element(ty) {
+            let replacement = catalog.value_element(element);
+            self.elements.extend((replacement != element).then_some((element, replacement)));
             return self.add(element, catalog);
         }
         if let Some(shape) = catalog.row_shape(ty) {
@@ -87,7 +92,13 @@ impl UserTypes {
             }
             Datum::Array(array) => {
                 let items = array.items.iter().map(|item| self.shown(array.element, item.clone()));
-                Datum::Array(Arc::new(ArrayValue { items: items.collect(), ..ArrayValue::clone(&array) }))
+                let replaced = self.elements.iter().find(|(domain, _)| *domain == array.element);
+                let element = replaced.map_or(array.element, |(_, base)| *base);
+                Datum::Array(Arc::new(ArrayValue {
+                    element,
+                    dims: array.dims.clone(),
+                    items: items.collect(),
+                }))
             }
             Datum::Record(record) => {
                 let Some(shape) = self.shape(ty) else { return Datum::Record(record) };

@@ -3,6 +3,7 @@
 use super::codec::{no_key_form, position};
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
+use super::stale_index::is_stale;
 use super::successor::{Part, Successor};
 use super::value::push_key;
 use crate::bind::bind_stored_expr;
@@ -123,7 +124,7 @@ impl IndexCodec {
             oid: index.oid,
             name: index.name.clone(),
             unique: index.unique,
-            state: index.state,
+            state: if is_stale(index, table, catalog)? { IndexState::WriteOnly } else { index.state },
             constraint: index.constraint,
             deferral: index.deferral,
             exclusion,

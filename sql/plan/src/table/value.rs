@@ -233,7 +233,7 @@ pub(crate) fn from_row(row: &RowReader<'_>, i: usize, ty: TypeRef) -> Result<Dat
             stored_text(row.bytes(i))?
         }
         Oid::MONEY | Oid::XID8 => Datum::Int8(row.i64(i)),
-        oid if is_textual(oid) => stored_text(row.bytes(i))?,
+        oid if is_textual(oid) || oid == Oid::PG_NODE_TREE => stored_text(row.bytes(i))?,
         oid if is_binary(oid) => Datum::Bytes(bytes::Bytes::copy_from_slice(row.bytes(i))),
         Oid::BYTEA | Oid::JSONB => Datum::Bytes(bytes::Bytes::copy_from_slice(row.bytes(i))),
         oid if oid >= Oid::FIRST_USER => types::opaque::decode(row.bytes(i))?,

@@ -71,7 +71,7 @@ pub(super) fn input(io: &Io<'_>, element: Oid, typmod: i32, text: &str) -> Resul
         Some(item) => io.input(ty, item),
     };
     let items = reader.items.iter().map(read).collect::<Result<_>>()?;
-    Ok(Datum::Array(Arc::new(ArrayValue { element, dims, items })))
+    Ok(Datum::Array(Arc::new(ArrayValue { element: io.value_element(element), dims, items })))
 }
 
 /// `[l:u][n]=`: the dimensions in front of the braces.
@@ -357,13 +357,14 @@ fn output_item(io: &Io<'_>, element: Oid, item: &Datum, delimiter: char, out: &m
     out.push(b'"');
 }
 
-pub(super) fn send(io: &Io<'_>, array: &ArrayValue, out: &mut Vec<u8>) {
+pub(super) fn send(io: &Io<'_>, ty: Oid, array: &ArrayValue, out: &mut Vec<u8>) {
     // `int2vector` and `oidvector` count from 0, and have a dimension when they are empty.
     let vector = array.dims.first().is_some_and(|dim| dim.lower == 0);
     let dims = if array.items.is_empty() && !vector { &[][..] } else { &array.dims[..] };
     out.extend_from_slice(&(dims.len() as i32).to_be_bytes());
     out.extend_from_slice(&i32::from(array.items.iter().any(Datum::is_null)).to_be_bytes());
-    out.extend_from_slice(&array.element.0.to_be_bytes());
+    let declared = if ty < Oid::FIRST_USER { None } else { io.lookup.array_element(ty) };
+    out.extend_from_slice(&declared.unwrap_or(array.element).0.to_be_bytes());
     for dim in dims {
         out.extend_from_slice(&dim.len.to_be_bytes());
         out.extend_from_slice(&dim.lower.to_be_bytes());
@@ -425,7 +426,7 @@ pub(super) fn recv(io: &Io<'_>, element: Oid, bytes: &[u8]) -> Result<Datum> {
     }
     check_bounds(&dims)?;
     if count == 0 || total == 0 {
-        return Ok(Datum::array(element, Vec::new()));
+        return Ok(Datum::array(io.value_element(element), Vec::new()));
     }
     let mut items = Vec::with_capacity((total as usize).min(bytes.len() / 4));
     let ty = TypeRef::of(element);
@@ -438,7 +439,7 @@ pub(super) fn recv(io: &Io<'_>, element: Oid, bytes: &[u8]) -> Result<Datum> {
     if !rest.is_empty() {
         return Err(invalid_syntax("array", "").with_detail("Junk after the last element."));
     }
-    Ok(Datum::Array(Arc::new(ArrayValue { element, dims, items })))
+    Ok(Datum::Array(Arc::new(ArrayValue { element: io.value_element(element), dims, items })))
 }
 
 #[cfg(test)]

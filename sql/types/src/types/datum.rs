@@ -104,12 +104,22 @@ pub struct ArrayDim {
 /// A PostgreSQL array: row-major elements under up to six dimensions; none for the empty array.
 #[derive(Clone, Debug)]
 pub struct ArrayValue {
+    /// As `ArrayValue::element_for` returns it.
     pub element: Oid,
     pub dims: smallvec::SmallVec<[ArrayDim; 1]>,
     pub items: Vec<Datum>,
 }
 
 impl ArrayValue {
+    /// The element type that a value carries. Comparisons have no catalog, so a domain is replaced by a base type with
+    /// an order of its own. Other domains stay: stored keys are encoded by them.
+    pub fn element_for(declared: Oid, base: Oid) -> Oid {
+        match base {
+            Oid::JSONB | Oid::BPCHAR | Oid::CHAR | Oid::CITEXT | Oid::TSVECTOR => base,
+            _ => declared,
+        }
+    }
+
     /// A one-dimensional array from 1.
     pub fn of(element: Oid, items: Vec<Datum>) -> ArrayValue {
         let mut dims = smallvec::SmallVec::new();

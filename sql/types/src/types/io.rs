@@ -86,9 +86,14 @@ impl<'a> Io<'a> {
         Registry::get().array_element(ty).or_else(|| self.lookup.array_element(ty))
     }
 
-    /// The base type of a domain; any other type itself. An array names its elements' type as declared.
+    /// The base type of a domain; any other type itself.
     pub fn base_of(&self, ty: Oid) -> Oid {
         if ty < Oid::FIRST_USER { ty } else { self.lookup.domain_base(ty).map_or(ty, |base| base.oid) }
+    }
+
+    /// `ArrayValue::element_for` of a declared element type.
+    pub fn value_element(&self, declared: Oid) -> Oid {
+        ArrayValue::element_for(declared, self.base_of(declared))
     }
 
     /// Reads a type's text form. A modifier is enforced as the type's input function does: a
@@ -262,6 +267,8 @@ impl<'a> Io<'a> {
             Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::UNKNOWN | Oid::CSTRING | Oid::REFCURSOR => {
                 Datum::text(text::check_utf8(bytes)?)
             }
+            // Rows store it in this form.
+            Oid::ACLITEM => self.input(ty, text::check_utf8(bytes)?)?,
             Oid::NAME => text::name_recv(text::check_utf8(bytes)?)?,
             Oid::CHAR => text::char_recv(fixed::<1>(bytes)?[0]),
             Oid::BYTEA => Datum::Bytes(Bytes::copy_from_slice(bytes)),
@@ -343,7 +350,7 @@ impl<'a> Io<'a> {
             }
             Datum::Uuid(value) => out.extend_from_slice(value),
             Datum::Array(_) if range::is_multirange(ty) => self.family_send(ty, value, out),
-            Datum::Array(value) => array::send(self, value, out),
+            Datum::Array(value) => array::send(self, ty, value, out),
             Datum::Record(fields) => record::send(self, fields, out),
         }
     }

@@ -1,18 +1,25 @@
 //! Domains in expressions. A bound value has the base type; where the domain matters, it is traced to the value's source.
 
 use crate::Oid;
-use crate::bind::Binder;
 use crate::bind::collation::output_type;
 use crate::bind::resolve::{Candidate, Found, Routine};
 use crate::bind::scope::Clause;
+use crate::bind::{Binder, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};
-use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind};
+use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TableFunction};
 use crate::types::TypeRef;
 
 /// The queries around an expression, innermost last.
 struct DomainTrace<'q> {
     catalog: &'q CatalogSnapshot,
     queries: Vec<&'q Query>,
+    params: &'q [Oid],
+}
+
+impl ParamTypes {
+    pub(crate) fn with_domains(self, domains: Vec<Oid>) -> ParamTypes {
+        ParamTypes { domains, ..self }
+    }
 }
 
 impl<'q> DomainTrace<'q> {
@@ -21,6 +28,7 @@ impl<'q> DomainTrace<'q> {
         let declared = match &value.kind {
             ExprKind::Cast { kind: CastKind::Domain(domain), .. } => *domain,
             ExprKind::Column(column) => self.of_column(*column)?,
+            ExprKind::Param(n) => *self.params.get(usize::from(*n) - 1)?,
             ExprKind::Collate { arg } => self.of(arg)?,
             ExprKind::Subscript { arg, .. } if arg.ty.oid != value.ty.oid => {
                 catalog.user_array_element(arg.ty.oid)?
@@ -59,6 +67,15 @@ impl<'q> DomainTrace<'q> {
                 Some(table.columns.get(at)?.ty.oid)
             }
             FromKind::Subquery { query, .. } => self.of_output(depth, query, at),
+            FromKind::Values(rows) => {
+                let trace = DomainTrace { queries: self.queries[..depth].to_vec(), ..*self };
+                common(rows.iter().map(|row| trace.of(row.get(at)?)))
+            }
+            FromKind::Functions { calls, .. } => {
+                let mut columns = calls.iter().flat_map(|f| (0..f.columns.len()).map(move |at| (f, at)));
+                let (function, at) = columns.nth(at)?;
+                DomainTrace { queries: self.queries[..depth].to_vec(), ..*self }.of_function(function, at)
+            }
             FromKind::Cte { levels_up, index } => {
                 let depth = depth.checked_sub((*levels_up).into())?;
                 let owner = *self.queries[..depth].last()?;
@@ -69,13 +86,26 @@ impl<'q> DomainTrace<'q> {
         }
     }
 
+    fn of_function(&self, TableFunction { call, spread, .. }: &'q TableFunction, at: usize) -> Option<Oid> {
+        if !spread {
+            return self.of(call);
+        }
+        if let Some(shape) = self.catalog.row_shape(call.ty.oid) {
+            return Some(shape.fields.get(at)?.ty.oid);
+        }
+        let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = &call.kind else {
+            return None;
+        };
+        Some(self.catalog.function(*function)?.columns.get(at)?.ty.oid)
+    }
+
     /// Of an output of a query that stands inside the first `depth` queries.
     fn of_output(&self, depth: usize, query: &'q Query, at: usize) -> Option<Oid> {
         if let Some(Descriptor::View(view)) = query.view.as_deref() {
             return Some(view.columns.get(at)?.ty.oid);
         }
         let queries = self.queries[..depth].iter().copied().chain([query]).collect();
-        DomainTrace { catalog: self.catalog, queries }.of(&query.targets.get(at)?.expr)
+        DomainTrace { queries, ..*self }.of(&query.targets.get(at)?.expr)
     }
 }
 
@@ -90,13 +120,24 @@ fn common(mut domains: impl Iterator<Item = Option<Oid>>) -> Option<Oid> {
 impl<'a> Binder<'a> {
     pub(in crate::bind) fn domain_of(&self, value: &Expr) -> Option<Oid> {
         let queries = self.levels.iter().map(|level| &level.query).collect();
-        DomainTrace { catalog: self.catalog, queries }.of(value)
+        let params = if self.params.domains.is_empty() { &self.params.types } else { &self.params.domains };
+        DomainTrace { catalog: self.catalog, queries, params }.of(value)
     }
 
-    /// Marks a value in a select list that was cast from its domain to the base type, which ends the trace.
+    /// Whether the domains of its arguments may decide the result of a call.
+    pub(in crate::bind) fn depends_on_domains(&self, schema: Option<&str>, name: &str) -> bool {
+        let named = schema.and_then(|schema| self.schema_named(schema));
+        let schemas = named.iter().chain(self.search_path);
+        let mut args =
+            schemas.flat_map(|schema| self.catalog.functions_named(*schema, name)).flat_map(|f| &f.args);
+        name == "pg_typeof" || args.any(|arg| self.catalog.domain(arg.ty.oid).is_some())
+    }
+
+    /// Marks an output or an argument that was cast from its domain to the base type, which ends the trace.
     pub(in crate::bind) fn with_base_cast(&self, value: Expr) -> Expr {
-        let is_output = matches!(self.clause, Clause::Select | Clause::Returning);
-        if !is_output || self.is_kept() && !self.as_written || self.domain_of(&value).is_none() {
+        let is_traced =
+            self.needs_domains || matches!(self.clause, Clause::Select | Clause::Returning | Clause::Values);
+        if !is_traced || self.is_kept() && !self.as_written || self.domain_of(&value).is_none() {
             return value;
         }
         let (ty, at) = (value.ty, value.at);
@@ -141,7 +182,7 @@ pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
 
 /// The type of a view's or table's column that is made of one of a query's outputs.
 pub fn declared_type(query: &Query, output: &Expr, catalog: &CatalogSnapshot) -> TypeRef {
-    let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![query] });
+    let (ty, trace) = (output_type(output), DomainTrace { catalog, queries: vec![query], params: &[] });
     let Some(domain) = trace.of(output).map(TypeRef::of) else { return ty };
     if catalog.base_type(domain).collation == ty.collation {
         domain

@@ -19,7 +19,7 @@ impl ParamTypes {
 impl Binder<'_> {
     /// The type of parameter `n`, with the collation of its variable.
     pub(in crate::bind) fn param_type(&self, n: u16, oid: Oid) -> TypeRef {
-        let ty = self.ty(oid);
+        let ty = self.base_type(self.ty(oid));
         self.params.collations.get(usize::from(n) - 1).map_or(ty, |collation| under_language(ty, *collation))
     }
 

@@ -60,9 +60,14 @@ pub struct IndexDescriptor {
     /// A GIN index has entries (`table::inverted`). One that an older build has made has none until it is built again.
     #[serde(default)]
     pub inverted: bool,
+    /// The version of the rules by which its expressions were evaluated (`table::stale_index`).
+    #[serde(default)]
+    pub expression_version: u8,
 }
 
 impl IndexDescriptor {
+    pub(crate) const EXPRESSION_VERSION: u8 = 1;
+
     /// Whether it has an entry for every row, so that queries may read it.
     pub fn is_valid(&self) -> bool {
         self.state == IndexState::Public
@@ -84,7 +89,11 @@ impl IndexDescriptor {
 
     /// The same index, about to be filled from its table's rows.
     pub fn built_anew(self) -> IndexDescriptor {
-        IndexDescriptor { inverted: self.method == AccessMethod::Gin, ..self }
+        IndexDescriptor {
+            inverted: self.method == AccessMethod::Gin,
+            expression_version: Self::EXPRESSION_VERSION,
+            ..self
+        }
     }
 
     /// Whether something is sorted by its columns: entries of its own, or the rows themselves.

@@ -1,6 +1,6 @@
 //! REINDEX: the entries are made again, in a place of their own.
 
-use super::current;
+use super::{current, for_build};
 use crate::catalog::Descriptor;
 use crate::ddl::names::{self, parts};
 use crate::ddl::{change, online, rewrite, truncate};
@@ -34,8 +34,8 @@ pub(in crate::ddl) async fn run(
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
-        let mut index = index.built_anew();
-        let mut table = current(cx, index.table)?;
+        let index = index.built_anew();
+        let table = current(cx, index.table)?;
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
             let message = "concurrent index creation for exclusion constraints is not supported";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
@@ -48,16 +48,25 @@ pub(in crate::ddl) async fn run(
             online::rebuild(cx, &table, &index).await?;
             continue;
         }
-        change::exclude_users(cx, &table).await?;
-        let old = rewrite::codec(cx, table.oid)?.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
-        index.number = table.next_index_number;
-        table.next_index_number += 1;
-        change::replace(cx, Descriptor::Index(index)).await?;
-        change::replace(cx, Descriptor::Table(table.clone())).await?;
-        rewrite::fill_index(cx, &table, oid).await?;
-        if let Some(old) = old {
-            truncate::drop_storage(cx, old).await?;
-        }
+        rebuild_index(oid, cx).await?;
+    }
+    Ok(())
+}
+
+/// Rebuilds an index that has entries, under an exclusive lock on its table.
+pub(crate) async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
+    let mut table = current(cx, index.table)?;
+    let mut index = for_build(cx, &table, index)?;
+    change::exclude_users(cx, &table).await?;
+    let old = rewrite::codec(cx, table.oid)?.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
+    index.number = table.next_index_number;
+    table.next_index_number += 1;
+    change::replace(cx, Descriptor::Index(index)).await?;
+    change::replace(cx, Descriptor::Table(table.clone())).await?;
+    rewrite::fill_index(cx, &table, oid).await?;
+    if let Some(old) = old {
+        truncate::drop_storage(cx, old).await?;
     }
     Ok(())
 }

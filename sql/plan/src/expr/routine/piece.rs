@@ -56,7 +56,7 @@ fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
                         .fields
                         .iter()
                         .zip(&other.fields)
-                        .all(|(a, b)| (a.base.oid, a.base.collation) == (b.base.oid, b.base.collation))
+                        .all(|(a, b)| (a.ty.oid, a.base.collation) == (b.ty.oid, b.base.collation))
         }
         _ => false,
     }
@@ -108,13 +108,14 @@ impl Frame {
             others.map(|(_, name)| name).chain(&self.tables).map(|(name, slot)| (name.as_str(), Some(*slot)));
         let variables: Vec<(&str, Option<Slot>)> = numbered.chain(named).collect();
         let (mut params, mut sources, mut guards) = (vec![], vec![], vec![]);
-        let mut collations = vec![];
+        let (mut collations, mut domains) = (vec![], vec![]);
         for (of, (name, slot)) in (0..).zip(&variables) {
             let ty = slot.map_or(Oid::TEXT, |slot| self.types[slot].ty.oid);
             params.push(NamedParam { name: (*name).to_owned(), field: None, of, ty });
             sources.push(slot.map(|slot| (slot, None)));
             let own = slot.map_or(Oid::NONE, |slot| self.types[slot].ty.collation);
             collations.push(env.routine.signature.collation.unwrap_or(own));
+            domains.push(slot.and_then(|slot| self.types[slot].domain).unwrap_or(ty));
             guards.extend(slot.map(|slot| (slot, ty, self.types[slot].row.clone())));
         }
         for (of, (name, slot)) in (0..).zip(&variables) {
@@ -124,10 +125,11 @@ impl Frame {
                 params.push(NamedParam { name, field, of, ty: own.base.oid });
                 sources.push(slot.map(|slot| (slot, Some(at))));
                 collations.push(own.base.collation);
+                domains.push(own.ty.oid);
             }
         }
         let set = env.call.session.settings.get("plpgsql.variable_conflict");
-        let params = ParamTypes::named(params).with_collations(collations);
+        let params = ParamTypes::named(params).with_collations(collations).with_domains(domains);
         let params = match (params, program.conflict.as_ref().or(set).map(String::as_str)) {
             (params, conflict) if program.is_sql || conflict == Some("use_column") => params.behind_columns(),
             (params, Some("use_variable")) => params.before_columns(),
