@@ -24,7 +24,7 @@ REPLAYED = re.compile(
 )
 # pg_dump omits sagas and pg_catalog, the copies have no owners, and no restore takes rows that break a foreign key.
 SKIPPED = re.compile(r"saga|set\s+schema\s+pg_catalog|owner\s+to|disable\s+trigger\s+all", FLAGS)
-# A table with a column of type aclitem cannot be read, which would end the whole dump.
+# No server restores a value of type pg_node_tree.
 CATALOG_COPY = re.compile(r"(?i)^(create table \w+ as select )\*( from pg_class)")
 BULK = re.compile(r"(generate_series\s*\(\s*\d+\s*,\s*)\d{3,}(\s*\))", FLAGS)
 NAME = r'(?:"[^"]*"|[\w.])+'
