@@ -4,6 +4,8 @@ CARGO      ?= cargo
 CACHE      := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/phantomdb
 # Outside the checkout, so that a clean checkout reuses compiled dependencies.
 export CARGO_TARGET_DIR ?= $(CACHE)/target
+# For `phantomdb --version`.
+export PHANTOMDB_BUILD_COMMIT ?= $(shell test -e .git && git rev-parse --short=7 HEAD)
 export CARGO_TERM_COLOR ?= never
 # RocksDB, compiled by scripts/rocksdb.sh in 3 minutes; its crate's own build, that other systems than Linux take,
 # needs half an hour.
@@ -147,7 +149,7 @@ test: setup
 	@scripts/test.sh $(JOBS) "lint-rust lint-scripts" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)"
 
 test-full:
-	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both
+	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
 
 test-build: setup
 	$(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests
@@ -221,7 +223,7 @@ test-deploy:
 
 test-docs:
 	@scripts/setup.sh clients
-	docs/test/run.sh $(PHANTOMDB)
+	docs/test/run.sh $(PHANTOMDB) $(DOCS_ARGS)
 
 test-package: package
 	@scripts/setup.sh test-package

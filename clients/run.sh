@@ -43,6 +43,9 @@ lint() {
 
 one() {
     case "$1" in
+        install-python) python_ready ;;
+        install-node|install-prisma) node_ready "${1#install-}" ;;
+        install-hibernate) hibernate_ready ;;
         psql) sh "$here/psql/run.sh" ;;
         psycopg|psycopg2|asyncpg) python_ready && "$cache/venv/bin/python" "$here/python/$1_client.py" ;;
         django|sqlalchemy) python_ready && apart "$cache/venv/bin/python" "$here/python/$1_client.py" ;;

@@ -1,7 +1,9 @@
-# A node, alone or of a cluster. Build from the root of the repository: docker build -f docker/Dockerfile -t phantomdb .
+# A node, alone or of a cluster. Build from the root of the repository:
+#   docker build --build-arg PHANTOMDB_BUILD_COMMIT=$(git rev-parse --short=7 HEAD) -f docker/Dockerfile -t phantomdb .
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+ARG PHANTOMDB_BUILD_COMMIT
 RUN CARGO_TARGET_DIR=/target make server
 
 FROM debian:bookworm-slim
