@@ -12,6 +12,7 @@
 //! - `operate`: the commands that ask a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: a task a connection: startup, authentication, the session loop, rows to bytes.
+//! - `proxy`: forwards clients to the leader and migrates their sessions.
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
 //! - `start`: everything together, the status block, the drain at the end. `reload`: the configuration changes meanwhile.
 
@@ -32,6 +33,7 @@ pub mod operate;
 mod password;
 pub mod pgwire;
 mod private;
+mod proxy;
 pub mod recover;
 mod reload;
 mod role;

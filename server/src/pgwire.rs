@@ -10,9 +10,7 @@
 //! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself, `local` the Unix socket.
 //! `journal` and `statements` write to the log.
 //!
-//! In a cluster sessions run on the leader. On any other node a client is a visitor (`visit`) whose bytes a `relay` carries
-//! there and back (`tunnel`, `sieve`), over a link that it shares with others (`trunk`). `moving` is what a session
-//! does about its lease, `cancel` how a request finds its statement meanwhile.
+//! In a cluster, `crate::proxy` forwards clients to the leader, and `cancel` finds the statement that a cancel request names.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
 //! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
@@ -23,39 +21,32 @@
 
 mod admit;
 mod again;
-mod auth;
+pub(crate) mod auth;
 mod call;
-mod cancel;
-mod connection;
+pub(crate) mod cancel;
+pub(crate) mod connection;
 mod copy;
 mod decode;
-mod encode;
+pub(crate) mod encode;
 mod extended;
-mod input;
-mod journal;
-mod line;
+pub(crate) mod input;
+pub(crate) mod journal;
+pub(crate) mod line;
 mod listener;
 mod local;
-mod login;
+pub(crate) mod login;
 mod mock;
-mod moving;
-mod relay;
 mod row;
 mod run;
 mod scram;
-mod sieve;
 mod simple;
-mod socket;
-mod startup;
+pub(crate) mod socket;
+pub(crate) mod startup;
 mod statements;
 mod threads;
-mod trunk;
-mod tunnel;
-mod visit;
 
 pub(crate) use cancel::Cancels;
 pub(crate) use listener::{Listener, Shared, Welcome};
 pub(crate) use local::SocketFile;
 pub(crate) use mock::MockVerifiers;
 pub use threads::NetworkThreads;
-pub(crate) use trunk::Trunks;

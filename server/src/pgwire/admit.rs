@@ -3,10 +3,10 @@
 use super::auth::{self, Refusal};
 use super::listener::Shared;
 use super::startup::Startup;
-use super::tunnel::Origin;
-use super::visit::Visitor;
 use crate::access::{ClientCert, Method, Way};
 use crate::config::Authentication;
+use crate::proxy::tunnel::Origin;
+use crate::proxy::visit::Visitor;
 use crate::role::Leading;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};

@@ -7,8 +7,8 @@ use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
 use super::startup::Startup;
-use super::visit::Visitor;
 use crate::access::Crowded;
+use crate::proxy::visit::Visitor;
 use crate::role::Leading;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
@@ -21,7 +21,7 @@ const PLAIN: &str = "SCRAM-SHA-256";
 const PLUS: &str = "SCRAM-SHA-256-PLUS";
 
 /// Why a client may not come in.
-pub(super) struct Refusal {
+pub(crate) struct Refusal {
     pub(super) error: SqlError,
     /// For the log alone: a stranger must not learn which roles there are.
     pub(super) reason: Option<&'static str>,
@@ -158,7 +158,7 @@ async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<
 }
 
 /// Tells the client why it may not stay.
-pub(super) async fn refuse(
+pub(crate) async fn refuse(
     socket: &mut Socket,
     out: &mut Vec<u8>,
     error: &SqlError,
@@ -168,7 +168,7 @@ pub(super) async fn refuse(
     flush(socket, out).await
 }
 
-pub(super) async fn flush(socket: &mut Socket, out: &mut Vec<u8>) -> io::Result<()> {
+pub(crate) async fn flush(socket: &mut Socket, out: &mut Vec<u8>) -> io::Result<()> {
     socket.write_all(out).await?;
     out.clear();
     socket.flush().await

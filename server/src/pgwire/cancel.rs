@@ -13,13 +13,13 @@ const MOST_KEPT: usize = 64;
 
 /// What a cancel request names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct CancelKey {
+pub(crate) struct CancelKey {
     pub(super) pid: i32,
     pub(super) secret: [u8; 4],
 }
 
 impl CancelKey {
-    pub(super) fn is_of(&self, session: &SessionHandle) -> bool {
+    pub(crate) fn is_of(&self, session: &SessionHandle) -> bool {
         session.pid == self.pid && session.secret == self.secret
     }
 }
@@ -39,16 +39,16 @@ impl Cancels {
         drop(self.0.send(key));
     }
 
-    pub(super) fn listen(&self) -> Heard {
+    pub(crate) fn listen(&self) -> Heard {
         Heard(self.0.subscribe())
     }
 }
 
 /// The requests since a session began to wait.
-pub(super) struct Heard(Receiver<CancelKey>);
+pub(crate) struct Heard(Receiver<CancelKey>);
 
 impl Heard {
-    pub(super) fn add_to(&mut self, keys: &mut Vec<CancelKey>) {
+    pub(crate) fn add_to(&mut self, keys: &mut Vec<CancelKey>) {
         loop {
             match self.0.try_recv() {
                 Ok(key) => keys.push(key),

@@ -14,12 +14,12 @@ use super::encode;
 use super::input::{Frame, Input};
 use super::journal;
 use super::line::Line;
-use super::moving::{Rest, send};
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
 use super::statements::Timed;
-use super::tunnel::{self, Arrival, Origin, Want};
-use super::visit::{Visitor, terminated};
+use crate::proxy::moving::{Rest, send};
+use crate::proxy::tunnel::{self, Arrival, Origin, Want};
+use crate::proxy::visit::{Visitor, terminated};
 use crate::role::Leading;
 use sql::resources::Aside;
 use sql::session::{Portal, Session, Step};
@@ -38,17 +38,17 @@ use tokio::time::Instant;
 const SHORT_MESSAGE: usize = 64 << 10;
 
 /// One connection after its authentication.
-pub(super) struct Connection {
-    pub(super) socket: Socket,
-    pub(super) input: Input,
-    pub(super) out: Vec<u8>,
-    pub(super) session: Session,
+pub(crate) struct Connection {
+    pub(crate) socket: Socket,
+    pub(crate) input: Input,
+    pub(crate) out: Vec<u8>,
+    pub(crate) session: Session,
     /// `out` holds something that the client waits for.
     pub(super) due: bool,
     /// An error happened: messages up to Sync are ignored.
     skipping: bool,
     /// The connection ends once `out` has been sent.
-    pub(super) ending: bool,
+    pub(crate) ending: bool,
     /// Counts how often answers went out.
     pub(super) sent: u64,
     /// The statement that the next Sync commits, if it may run again.
@@ -60,8 +60,8 @@ pub(super) struct Connection {
     /// Where the connection is now.
     pub(super) place: Place,
     origin: Origin,
-    pub(super) leading: Arc<Leading>,
-    pub(super) rest: Rest,
+    pub(crate) leading: Arc<Leading>,
+    pub(crate) rest: Rest,
 }
 
 /// Why the thread of the network has done with a connection.
@@ -140,7 +140,7 @@ impl Connection {
     }
 
     /// Serves until the client leaves, or the session is ended or has to move. What takes long runs `elsewhere`.
-    pub(super) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<Visitor>> {
+    pub(crate) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<Visitor>> {
         self.socket.move_here()?;
         let outcome = loop {
             match self.serve_here().await {
@@ -216,7 +216,7 @@ impl Connection {
         Ok(())
     }
 
-    pub(super) async fn send(&mut self) -> io::Result<()> {
+    pub(crate) async fn send(&mut self) -> io::Result<()> {
         send(&mut self.socket, &mut self.out, self.session.handle()).await
     }
 

@@ -3,9 +3,9 @@
 use super::decode;
 use super::encode::message;
 use super::input::Input;
-use super::moving::send;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
+use crate::proxy::moving::send;
 use sql::copy::{CopyDirection, CopyOut, CopyPlan, CopyRows, CopyStep};
 use sql::session::{Session, Step};
 use sql::{SqlError, SqlState};

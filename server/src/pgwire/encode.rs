@@ -29,7 +29,7 @@ fn seldom(out: &mut Vec<u8>, message: &impl Message) {
 }
 
 /// Appends a message: type, length (filled in afterwards), body.
-pub(super) fn message(out: &mut Vec<u8>, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
+pub(crate) fn message(out: &mut Vec<u8>, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
     out.push(kind);
     let at = out.len();
     out.extend_from_slice(&[0; 4]);

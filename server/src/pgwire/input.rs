@@ -27,7 +27,7 @@ pub(super) struct Frame {
 
 /// What has been read and not yet handled.
 #[derive(Default)]
-pub(super) struct Input {
+pub(crate) struct Input {
     bytes: Vec<u8>,
     start: usize,
     /// Bytes that came before those in the buffer.
@@ -43,17 +43,17 @@ impl Input {
         &self.bytes[frame.body.clone()]
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.start == self.bytes.len()
     }
 
     /// How many bytes of the connection have been handed out.
-    pub(super) fn taken(&self) -> u64 {
+    pub(crate) fn taken(&self) -> u64 {
         self.before + self.start as u64
     }
 
     /// Gives up what has not been handed out.
-    pub(super) fn take_unread(&mut self) -> Vec<u8> {
+    pub(crate) fn take_unread(&mut self) -> Vec<u8> {
         self.compact();
         std::mem::take(&mut self.bytes)
     }
@@ -130,7 +130,7 @@ impl Input {
     }
 
     /// Reads more; 0 means the client closed the connection. Safe to drop while it waits.
-    pub(super) async fn read(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> io::Result<usize> {
+    pub(crate) async fn read(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> io::Result<usize> {
         self.compact();
         if self.bytes.capacity() - self.bytes.len() < READ_ROOM / 4 {
             self.bytes.reserve(READ_ROOM);
@@ -138,7 +138,7 @@ impl Input {
         socket.read_buf(&mut self.bytes).await
     }
 
-    pub(super) fn of(bytes: &[u8]) -> Input {
+    pub(crate) fn of(bytes: &[u8]) -> Input {
         Input { bytes: bytes.to_vec(), start: 0, before: 0 }
     }
 }

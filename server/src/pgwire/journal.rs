@@ -1,7 +1,7 @@
 //! The log's lines about who came and went, and about every error that a client is told.
 
 use super::auth::Refusal;
-use super::tunnel::{Arrival, Want};
+use crate::proxy::tunnel::{Arrival, Want};
 use crate::telemetry::errors;
 use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
 use sql::parse::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
@@ -14,7 +14,7 @@ use std::{fmt, io};
 
 /// What an error's line and its message to the client have in common. Random, so that nodes need not agree on it.
 #[derive(Clone, Copy)]
-pub(super) struct Trace(u64);
+pub(crate) struct Trace(u64);
 
 impl Trace {
     /// Counts the error, too.
@@ -31,7 +31,7 @@ impl fmt::Display for Trace {
 }
 
 /// A client without a session, by the names that it gives.
-pub(super) fn stranger(arrival: &Arrival) -> Who {
+pub(crate) fn stranger(arrival: &Arrival) -> Who {
     let who = Who { client: Some(arrival.origin.peer), ..Who::default() };
     let Want::Start(startup) = &arrival.want else { return who };
     let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
@@ -44,7 +44,7 @@ pub(super) fn stranger(arrival: &Arrival) -> Who {
 }
 
 /// A client is not let in, or is sent away because its node or the leader goes.
-pub(super) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> Trace {
+pub(crate) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> Trace {
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 
 /// The keepalive of a connection, as the socket has it.
-pub(super) struct Line(Keepalive);
+pub(crate) struct Line(Keepalive);
 
 impl Line {
     /// Switches probes on. Everything else is as the operating system has it.
@@ -28,11 +28,11 @@ impl Line {
         }))
     }
 
-    pub(super) fn of(keepalive: Keepalive) -> Line {
+    pub(crate) fn of(keepalive: Keepalive) -> Line {
         Line(keepalive)
     }
 
-    pub(super) fn keepalive(&self) -> Keepalive {
+    pub(crate) fn keepalive(&self) -> Keepalive {
         self.0
     }
 
@@ -47,7 +47,7 @@ impl Line {
     }
 
     /// Brings the socket in line with the session's settings.
-    pub(super) fn follow(&mut self, socket: &TcpStream, asked: Keepalive) {
+    pub(crate) fn follow(&mut self, socket: &TcpStream, asked: Keepalive) {
         if asked == self.0 {
             return;
         }

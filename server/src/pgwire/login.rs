@@ -5,10 +5,10 @@ use super::connection::Connection;
 use super::line::Line;
 use super::listener::Shared;
 use super::startup::Startup;
-use super::tunnel::{Origin, Want, keepalive, parse_image};
-use super::visit::{LAST_WORD, Visitor, terminated};
 use super::{admit, auth, encode, journal};
 use crate::access::Method;
+use crate::proxy::tunnel::{Origin, Want, keepalive, parse_image};
+use crate::proxy::visit::{LAST_WORD, Visitor, terminated};
 use crate::role::Leading;
 use cluster::net::Pass;
 use pgwire::messages::startup::Authentication;
@@ -21,7 +21,7 @@ use std::io;
 use std::sync::Arc;
 
 /// Up to the client's first turn, within the time for that. `None`: there is no session to be.
-pub(super) async fn in_time(
+pub(crate) async fn in_time(
     visitor: Visitor,
     shared: &Shared,
     leading: &Arc<Leading>,

@@ -3,8 +3,8 @@
 use super::connection::{Connection, Place, Sql};
 use super::copy::copy;
 use super::line::Watch;
-use super::moving::send;
 use super::row::{Answer, Rows};
+use crate::proxy::moving::send;
 use sql::SqlError;
 use sql::cancel::CancelReason;
 use sql::session::{Portal, Prepared, Session, Step};

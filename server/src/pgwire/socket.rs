@@ -1,7 +1,7 @@
 //! What a session reads from and writes to: a client's connection, encrypted or not, or another node's stream that stands for it.
 
 use super::line;
-use super::trunk::Stream;
+use crate::proxy::trunk::Stream;
 use cluster::Lease;
 use cluster::net::Link;
 use std::io;
@@ -13,10 +13,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsAcceptor;
 
-pub(super) struct Socket {
+pub(crate) struct Socket {
     way: Way,
     /// While a session writes here: nothing of it leaves unless this is valid.
-    pub(super) lease: Option<Arc<Lease>>,
+    pub(crate) lease: Option<Arc<Lease>>,
 }
 
 enum Way {
@@ -45,12 +45,12 @@ impl Socket {
     }
 
     /// The other end is a relay, which takes messages of its own (`tunnel`).
-    pub(super) fn is_relayed(&self) -> bool {
+    pub(crate) fn is_relayed(&self) -> bool {
         matches!(self.way, Way::Relayed(_))
     }
 
     /// The link to the relay has ended, for all of its clients.
-    pub(super) fn has_lost_relay(&self) -> bool {
+    pub(crate) fn has_lost_relay(&self) -> bool {
         matches!(&self.way, Way::Relayed(stream) if stream.is_link_closed())
     }
 
@@ -73,7 +73,7 @@ impl Socket {
     }
 
     /// The client's connection, if this node has it and it is one of TCP.
-    pub(super) fn tcp(&self) -> Option<&TcpStream> {
+    pub(crate) fn tcp(&self) -> Option<&TcpStream> {
         match &self.way {
             Way::Direct(link) => Some(link.tcp()),
             Way::Local(_) | Way::Relayed(_) => None,

@@ -20,7 +20,7 @@ const MAX_NEGOTIATIONS: usize = 4;
 
 /// What the client asked for in its startup packet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Startup {
+pub(crate) struct Startup {
     pub user: String,
     pub database: String,
     /// Settings, those of `options` first.

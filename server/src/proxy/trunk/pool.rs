@@ -22,7 +22,7 @@ pub(crate) struct Trunks(Mutex<FxHashMap<ThreadId, Arc<OfThread>>>);
 
 impl Trunks {
     /// A stream to the leader, on a thread of the network. `None`: it was not reached.
-    pub(in crate::pgwire) async fn open(&self, net: &Net, leader: NodeId, term: Term) -> Option<Stream> {
+    pub(crate) async fn open(&self, net: &Net, leader: NodeId, term: Term) -> Option<Stream> {
         let own = self.0.lock().entry(thread::current().id()).or_default().clone();
         let open = async {
             let mut trunks = own.lock().await;

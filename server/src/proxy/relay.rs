@@ -4,12 +4,12 @@
 //! that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the last one did
 //! not touch. Otherwise nobody knows what has become of them, and the connection ends.
 
-use super::input::Input;
-use super::line::Line;
 use super::sieve::{Sieve, Sifted};
 use super::trunk::Stream;
 use super::tunnel::{Arrival, Aside, Want, keepalive, numbers};
 use super::visit::Visitor;
+use crate::pgwire::input::Input;
+use crate::pgwire::line::Line;
 use cluster::net::Pass;
 use std::io;
 use std::pin::Pin;

@@ -10,10 +10,10 @@
 //! | 3 | | this leader goes, and has touched nothing since the last rest, or since the arrival |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
-use super::cancel::CancelKey;
-use super::encode::message;
-use super::startup::Startup;
 use crate::access::{Asker, Rule, Source, Way};
+use crate::pgwire::cancel::CancelKey;
+use crate::pgwire::encode::message;
+use crate::pgwire::startup::Startup;
 use crate::role::LeaseStart;
 use serde::{Deserialize, Serialize};
 use sql::session::SessionImage;
@@ -28,31 +28,31 @@ const REST: u8 = 2;
 const LEAVE: u8 = 3;
 const KEEPALIVE: u8 = 4;
 /// Of an arrival and of the leader's own messages: above the largest image in JSON.
-pub(super) const LONGEST: usize = 4 << 20;
+pub(crate) const LONGEST: usize = 4 << 20;
 
 /// A client's connection as the node has it that took it.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Origin {
-    pub(super) peer: Peer,
-    pub(super) own: Option<SocketAddr>,
-    pub(super) is_tls: bool,
+pub(crate) struct Origin {
+    pub(crate) peer: Peer,
+    pub(crate) own: Option<SocketAddr>,
+    pub(crate) is_tls: bool,
     /// What a log-in over TLS can be bound to.
-    pub(super) certificate_hash: Option<Vec<u8>>,
+    pub(crate) certificate_hash: Option<Vec<u8>>,
     /// As the socket has it: see `numbers`.
-    pub(super) keepalive: [i32; 4],
+    pub(crate) keepalive: [i32; 4],
     /// The common name in the client's certificate, if it has shown a valid one; empty if that has none.
-    pub(super) client_name: Option<String>,
+    pub(crate) client_name: Option<String>,
     /// Whose process is at the other end of the Unix socket.
-    pub(super) uid: Option<u32>,
+    pub(crate) uid: Option<u32>,
     /// That user's name, if a rule asks for it.
-    pub(super) system_user: Option<String>,
+    pub(crate) system_user: Option<String>,
     /// Those of that node's rules that may be the client's; `None`: the node has no file of rules.
-    pub(super) rules: Option<Vec<Rule>>,
+    pub(crate) rules: Option<Vec<Rule>>,
 }
 
 impl Origin {
     /// Before the client has said anything.
-    pub(super) fn new(peer: Peer) -> Origin {
+    pub(crate) fn new(peer: Peer) -> Origin {
         Origin {
             peer,
             own: None,
@@ -66,7 +66,7 @@ impl Origin {
         }
     }
 
-    pub(super) fn way(&self) -> Way {
+    pub(crate) fn way(&self) -> Way {
         match self.peer {
             Peer::Tcp(address) if self.is_tls => Way::Tls(address.ip()),
             Peer::Tcp(address) => Way::Plain(address.ip()),
@@ -74,18 +74,18 @@ impl Origin {
         }
     }
 
-    pub(super) fn source(&self) -> Source {
+    pub(crate) fn source(&self) -> Source {
         self.peer.address().map_or(Source::Local(self.uid), |address| Source::of(address.ip()))
     }
 
-    pub(super) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {
+    pub(crate) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {
         Asker { way: self.way(), database: &startup.database, role: &startup.user }
     }
 }
 
 /// What a client comes for.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) enum Want {
+pub(crate) enum Want {
     Start(Startup),
     /// The JSON of a `SessionImage`: a relay keeps it without reading it.
     Resume(String),
@@ -93,30 +93,30 @@ pub(super) enum Want {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Arrival {
-    pub(super) origin: Origin,
-    pub(super) want: Want,
+pub(crate) struct Arrival {
+    pub(crate) origin: Origin,
+    pub(crate) want: Want,
     /// Requests that have come while the client's statement waited for a leader: one may mean it (`cancel`).
-    pub(super) cancels: Vec<CancelKey>,
+    pub(crate) cancels: Vec<CancelKey>,
     /// The term whose leader the relay means; older versions do not name it. The relay drops the stream when it hears of a
     /// later term, and opens another.
     #[serde(default)]
-    pub(super) term: Option<u64>,
+    pub(crate) term: Option<u64>,
 }
 
 impl Arrival {
-    pub(super) fn new(origin: Origin, want: Want) -> Arrival {
+    pub(crate) fn new(origin: Origin, want: Want) -> Arrival {
         Arrival { origin, want, cancels: vec![], term: None }
     }
 
-    pub(super) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    pub(crate) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
         let json = serde_json::to_vec(self)?;
         to.write_all(&[&u32::try_from(json.len()).unwrap_or(u32::MAX).to_be_bytes(), &json[..]].concat())
             .await?;
         to.flush().await
     }
 
-    pub(super) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Arrival> {
+    pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Arrival> {
         let length = from.read_u32().await? as usize;
         let mut json = vec![0; length.min(2 * LONGEST)];
         from.read_exact(&mut json).await?;
@@ -126,7 +126,7 @@ impl Arrival {
 
 /// What the leader says to the relay.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Aside {
+pub(crate) enum Aside {
     Image(Option<String>),
     Rest(u64),
     Leave,
@@ -134,11 +134,11 @@ pub(super) enum Aside {
 }
 
 impl Aside {
-    pub(super) fn is_kind(kind: u8) -> bool {
+    pub(crate) fn is_kind(kind: u8) -> bool {
         (IMAGE..=KEEPALIVE).contains(&kind)
     }
 
-    pub(super) fn put(&self, out: &mut Vec<u8>) {
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
         match self {
             Aside::Image(json) => {
                 message(out, IMAGE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
@@ -153,7 +153,7 @@ impl Aside {
         }
     }
 
-    pub(super) fn read(kind: u8, body: &[u8]) -> Option<Aside> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Option<Aside> {
         match kind {
             IMAGE if body.is_empty() => Some(Aside::Image(None)),
             IMAGE => Some(Aside::Image(Some(std::str::from_utf8(body).ok()?.to_owned()))),
@@ -173,7 +173,7 @@ struct Stamp {
     lease_start: Option<LeaseStart>,
 }
 
-pub(super) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
+pub(crate) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
     #[derive(Serialize)]
     struct Stamped<'i> {
         #[serde(flatten)]
@@ -186,14 +186,14 @@ pub(super) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<Stri
 }
 
 /// The image, and the lease that made it.
-pub(super) fn parse_image(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
+pub(crate) fn parse_image(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
     Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
 }
 
-pub(super) fn numbers(keepalive: Keepalive) -> [i32; 4] {
+pub(crate) fn numbers(keepalive: Keepalive) -> [i32; 4] {
     [keepalive.idle, keepalive.interval, keepalive.count, keepalive.user_timeout]
 }
 
-pub(super) fn keepalive([idle, interval, count, user_timeout]: [i32; 4]) -> Keepalive {
+pub(crate) fn keepalive([idle, interval, count, user_timeout]: [i32; 4]) -> Keepalive {
     Keepalive { idle, interval, count, user_timeout }
 }

@@ -22,7 +22,7 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-pub(super) use stream::Stream;
+pub(crate) use stream::Stream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Room that is read into at once.
@@ -34,7 +34,7 @@ const MOST_SILENT_BEATS: u32 = 8;
 
 /// Which node has an end.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(crate) enum End {
     /// It bears any silence that TCP bears: a statement may hold the leader's thread for long.
     Relay,
     Leader,
@@ -42,7 +42,7 @@ pub(super) enum End {
 
 /// One end of a link.
 #[derive(Clone, Default)]
-pub(super) struct Trunk(Arc<Mutex<State>>);
+pub(crate) struct Trunk(Arc<Mutex<State>>);
 
 impl Trunk {
     /// A new stream, unless the trunk is full or closed. Only the end that has dialed opens them.
@@ -53,7 +53,7 @@ impl Trunk {
 
     /// Carries the bytes of all streams until the link ends, and ends the streams then, also when this is dropped. `arrive`
     /// gets those that the other end opens.
-    pub(super) async fn carry(
+    pub(crate) async fn carry(
         self,
         end: End,
         link: impl AsyncRead + AsyncWrite,

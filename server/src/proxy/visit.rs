@@ -1,13 +1,13 @@
 //! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
 //! lease does, if it rests then. In between the client waits.
 
-use super::cancel::Heard;
-use super::input::Input;
-use super::listener::Shared;
 use super::relay::{Parting, Relay, Stop};
-use super::socket::Socket;
 use super::tunnel::{Arrival, Want};
-use super::{auth, journal, login};
+use crate::pgwire::Shared;
+use crate::pgwire::cancel::Heard;
+use crate::pgwire::input::Input;
+use crate::pgwire::socket::Socket;
+use crate::pgwire::{auth, journal, login};
 use crate::role::Serving;
 use cluster::net::Pass;
 use cluster::{NodeId, Term};
@@ -30,21 +30,21 @@ const UNSERVED: Duration = Duration::from_secs(15);
 /// Pause before the same leader is tried again.
 const TRY_AGAIN: Duration = Duration::from_millis(200);
 /// Time for a last message to a client that may read nothing.
-pub(super) const LAST_WORD: Duration = Duration::from_secs(1);
+pub(crate) const LAST_WORD: Duration = Duration::from_secs(1);
 
 /// A connection that has no session on this node.
-pub(super) struct Visitor {
-    pub(super) socket: Socket,
+pub(crate) struct Visitor {
+    pub(crate) socket: Socket,
     /// What the client has sent and nobody has touched.
-    pub(super) input: Input,
+    pub(crate) input: Input,
     /// What it has yet to get.
-    pub(super) out: Vec<u8>,
-    pub(super) arrival: Arrival,
+    pub(crate) out: Vec<u8>,
+    pub(crate) arrival: Arrival,
     /// While no leader has the session.
-    pub(super) heard: Option<Heard>,
+    pub(crate) heard: Option<Heard>,
 }
 
-pub(super) fn lead_lost() -> SqlError {
+pub(crate) fn lead_lost() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
         .with_detail(
             "An open transaction is rolled back. A commit that was not answered may have happened or not.",
@@ -52,17 +52,17 @@ pub(super) fn lead_lost() -> SqlError {
         .with_hint("Connect again, to any node.")
 }
 
-pub(super) fn terminated() -> SqlError {
+pub(crate) fn terminated() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
 impl Visitor {
-    pub(super) fn new(socket: Socket, input: Input, out: Vec<u8>, arrival: Arrival) -> Visitor {
+    pub(crate) fn new(socket: Socket, input: Input, out: Vec<u8>, arrival: Arrival) -> Visitor {
         Visitor { socket, input, out, arrival, heard: None }
     }
 
     /// Serves the client until it leaves or is sent away, on a thread of the network.
-    pub(super) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
+    pub(crate) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
         let (mut serving, mut patience) = (shared.role.serving(), Patience::default());
         loop {
             auth::flush(&mut self.socket, &mut self.out).await?;
@@ -171,7 +171,7 @@ impl Visitor {
         .await
     }
 
-    pub(super) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
+    pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
         let trace = journal::refused(&journal::stranger(&self.arrival), &error.clone().into());
         tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error, trace)).await?
     }

@@ -3,12 +3,12 @@
 //! A session *rests* from a ReadyForQuery outside a transaction to the client's next message. A relay is told each time, and
 //! gets the session's image whenever that has changed, so that it can do without a leader that dies.
 
-use super::auth::{flush, refuse};
-use super::cancel::CancelKey;
-use super::connection::Connection;
-use super::socket::Socket;
 use super::tunnel::{Aside, Want, image_json};
 use super::visit::{LAST_WORD, lead_lost};
+use crate::pgwire::auth::{flush, refuse};
+use crate::pgwire::cancel::CancelKey;
+use crate::pgwire::connection::Connection;
+use crate::pgwire::socket::Socket;
 use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
 use std::io;
@@ -17,8 +17,8 @@ use tokio::io::AsyncWriteExt;
 
 /// What a connection knows of that.
 #[derive(Default)]
-pub(super) struct Rest {
-    pub(super) is_resting: bool,
+pub(crate) struct Rest {
+    pub(crate) is_resting: bool,
     /// The client has prepared the unnamed statement and has not run it yet: no image holds that.
     awaits_execute: bool,
     /// The version of the image that the relay has.
@@ -29,12 +29,12 @@ pub(super) struct Rest {
 
 impl Rest {
     /// Of a session that has arrived with these requests.
-    pub(super) fn after(cancels: &[CancelKey], session: &SessionHandle) -> Rest {
+    pub(crate) fn after(cancels: &[CancelKey], session: &SessionHandle) -> Rest {
         Rest { is_cancelled: cancels.iter().any(|key| key.is_of(session)), ..Rest::default() }
     }
 
     /// The client has sent a message.
-    pub(super) fn wake(&mut self, kind: u8, body: &[u8], session: &SessionHandle) {
+    pub(crate) fn wake(&mut self, kind: u8, body: &[u8], session: &SessionHandle) {
         self.is_resting = false;
         if matches!(kind, b'E' | b'Q' | b'S') && std::mem::take(&mut self.is_cancelled) {
             session.cancel.cancel(CancelReason::UserRequest);
@@ -49,7 +49,7 @@ impl Rest {
 
 impl Connection {
     /// ReadyForQuery stands in the output, or has been sent by another node.
-    pub(super) fn rest(&mut self) {
+    pub(crate) fn rest(&mut self) {
         self.rest.is_resting = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
         if !self.socket.is_relayed() || !self.rest.is_resting {
             return;
@@ -66,7 +66,7 @@ impl Connection {
     }
 
     /// The session is over. Its relay may not hear of that, and would then try to resume it if it was resting.
-    pub(super) fn revoke_if_ended_here(&self) {
+    pub(crate) fn revoke_if_ended_here(&self) {
         let handle = self.session.handle();
         let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());
         if self.socket.is_relayed() && self.rest.is_resting && (self.ending || is_cut_off) {
@@ -74,12 +74,12 @@ impl Connection {
         }
     }
 
-    pub(super) fn has_to_go(&self) -> bool {
+    pub(crate) fn has_to_go(&self) -> bool {
         self.rest.is_resting && self.leading.is_leaving()
     }
 
     /// The session has to go. What its client wants of the next leader, if this node has to see to that.
-    pub(super) async fn go(&mut self) -> io::Result<Option<Want>> {
+    pub(crate) async fn go(&mut self) -> io::Result<Option<Want>> {
         if !self.out.is_empty() {
             self.send().await?;
         }
@@ -94,7 +94,7 @@ impl Connection {
 }
 
 /// Tells a relay to look for the next leader, and waits until it has heard that: this node may be about to end.
-pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
+pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
     let mut out = vec![];
     Aside::Leave.put(&mut out);
     let said = async {
@@ -106,14 +106,14 @@ pub(super) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = super::journal::refused(&sql::log::Who::of(session), &lead_lost().into());
+    let trace = crate::pgwire::journal::refused(&sql::log::Who::of(session), &lead_lost().into());
     tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost(), trace)).await??;
     socket.shutdown().await
 }
 
 /// Sends the output, once the lease says that no other node has served since it was read. A client that reads nothing keeps
 /// its session until that is terminated.
-pub(super) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
+pub(crate) async fn send(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     let aborted = |why| Err(io::Error::new(io::ErrorKind::ConnectionAborted, why));
     if let Some(lease) = socket.lease.as_ref().filter(|lease| !lease.is_valid())
         && !Box::pin(lease.confirmed()).await

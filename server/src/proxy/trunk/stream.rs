@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// As with a socket, what was written before the drop still arrives.
-pub(in crate::pgwire) struct Stream {
+pub(crate) struct Stream {
     trunk: Trunk,
     id: StreamId,
 }
@@ -20,17 +20,17 @@ impl Stream {
     }
 
     /// Tells, whenever it is called, whether the other end has stopped writing.
-    pub(in crate::pgwire) fn has_ended(&self) -> impl Fn() -> bool + Send + use<> {
+    pub(crate) fn has_ended(&self) -> impl Fn() -> bool + Send + use<> {
         let (trunk, id) = (self.trunk.clone(), self.id);
         move || trunk.0.lock().has_ended(id)
     }
 
-    pub(in crate::pgwire) fn is_link_closed(&self) -> bool {
+    pub(crate) fn is_link_closed(&self) -> bool {
         self.trunk.0.lock().is_closed()
     }
 
     /// The other end reads to the end of the stream, and may go on writing.
-    pub(in crate::pgwire) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         self.trunk.0.lock().say(self.id, Frame::End);
     }
 }
