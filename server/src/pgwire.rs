@@ -4,8 +4,8 @@
 //! The way of a connection: `listener` accepts if there is a place (`cluster::net::Gate`), `startup` negotiates TLS and reads the
 //! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`),
 //! `connection` runs the session loop with the messages of the
-//! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal, `again` runs those once more that lost against
-//! others, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
+//! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
+//! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
 //! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself, `local` the Unix socket.
 //! `journal` and `statements` write to the log.
@@ -20,7 +20,6 @@
 //!   that must look as if they existed.
 
 mod admit;
-mod again;
 pub(crate) mod auth;
 mod call;
 pub(crate) mod cancel;

@@ -12,6 +12,7 @@
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
+//! - `retry`: runs a statement to its commit, with every kind of retry.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about;
 //!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
@@ -33,6 +34,7 @@ mod meter;
 mod past;
 mod plan_cache;
 pub mod portals;
+pub mod retry;
 mod role;
 pub mod run;
 mod serializable;

@@ -8,7 +8,6 @@
 //! After an error in the extended protocol messages are skipped up to Sync. While the client is
 //! silent, the loop also waits for notifications, termination and the idle timeouts.
 
-use super::again::Again;
 use super::decode;
 use super::encode;
 use super::input::{Frame, Input};
@@ -22,6 +21,7 @@ use crate::proxy::tunnel::{self, Arrival, Origin, Want};
 use crate::proxy::visit::{Visitor, terminated};
 use crate::role::Leading;
 use sql::resources::Aside;
+use sql::session::retry::{self, PendingCommit};
 use sql::session::{Portal, Session, Step};
 use sql::settings::{ErrorLevel, NoticeLevel, Statements};
 use sql::shared::Phase;
@@ -52,7 +52,7 @@ pub(crate) struct Connection {
     /// Counts how often answers went out.
     pub(super) sent: u64,
     /// The statement that the next Sync commits, if it may run again.
-    pub(super) again: Option<Again>,
+    pub(super) pending_commit: Option<PendingCommit>,
     /// When `statement_timeout` ends what the client has begun.
     pub(super) deadline: Option<Instant>,
     /// The message that runs, if the log may want its duration.
@@ -129,7 +129,7 @@ impl Connection {
             skipping: false,
             ending: false,
             sent: 0,
-            again: None,
+            pending_commit: None,
             deadline: None,
             timed: None,
             place: Place::Network,
@@ -486,12 +486,13 @@ impl Connection {
 
     pub(super) async fn sync_and_ready(&mut self) -> io::Result<()> {
         if let Err(error) = self.session.sync().await {
-            match Box::pin(self.sync_again(error)).await? {
+            let pending = self.pending_commit.take();
+            match Box::pin(retry::retry_at_sync(self, pending, error)).await? {
                 Ok(()) => {}
                 Err(error) => self.error(&error, None),
             }
         }
-        self.again = None;
+        self.pending_commit = None;
         self.ready();
         Ok(())
     }

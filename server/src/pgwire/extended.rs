@@ -7,6 +7,7 @@ use super::input::Frame;
 use super::run::{lock_tables, run_now};
 use sql::info::SessionInfo;
 use sql::session::portals::Format;
+use sql::session::retry;
 use sql::session::{Portal, Prepared, Session, run};
 use sql::types::Datum;
 use sql::{Oid, SqlError, SqlState};
@@ -120,7 +121,10 @@ impl Connection {
             Ok(portal) => portal,
             Err(error) => return Ok(Err(bare(error))),
         };
-        match self.run_until_sync(&mut portal, max_rows).await? {
+        let mut pending = None;
+        let outcome = retry::run_until_sync(self, &mut portal, max_rows, &mut pending).await?;
+        self.pending_commit = pending;
+        match outcome {
             Ok(step) => {
                 self.session.end_execute(&name, portal);
                 self.complete(step);

@@ -7,6 +7,7 @@ use super::row::{Answer, Rows};
 use crate::proxy::moving::send;
 use sql::SqlError;
 use sql::cancel::CancelReason;
+use sql::session::retry::{Frontend, OutputPosition};
 use sql::session::{Portal, Prepared, Session, Step};
 use sql::shared::SessionHandle;
 use std::io;
@@ -14,6 +15,32 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
+
+impl Frontend for Connection {
+    fn session(&mut self) -> &mut Session {
+        &mut self.session
+    }
+
+    fn position(&self) -> OutputPosition {
+        OutputPosition { at: self.out.len(), sent: self.sent }
+    }
+
+    fn output(&mut self) -> &mut Vec<u8> {
+        &mut self.out
+    }
+
+    fn restart_timeout(&mut self) {
+        self.begin_time();
+    }
+
+    fn run(
+        &mut self,
+        portal: &mut Portal,
+        max_rows: Option<u64>,
+    ) -> impl Future<Output = io::Result<Sql<Step>>> + Send {
+        drive(self, portal, max_rows)
+    }
+}
 
 /// Runs a portal that memory alone can answer; `None`: nothing has happened, `drive` does it.
 pub(super) fn run_now(
@@ -102,7 +129,7 @@ pub(super) async fn lock_tables(
 }
 
 /// Runs a portal, emptying the output whenever it is full, until it is done or suspended.
-pub(super) async fn drive(
+async fn drive(
     connection: &mut Connection,
     portal: &mut Portal,
     max_rows: Option<u64>,

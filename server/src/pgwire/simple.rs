@@ -1,6 +1,5 @@
 //! The Query message: one statement or several, and their common transaction.
 
-use super::again::Mark;
 use super::connection::{Connection, Left, Sql, bare};
 use super::decode;
 use super::encode;
@@ -8,6 +7,7 @@ use super::input::Frame;
 use super::run::{lock_tables, run_now};
 use sql::SqlError;
 use sql::session::Portal;
+use sql::session::retry::{self, Frontend, OutputPosition};
 use std::io;
 
 impl Connection {
@@ -22,7 +22,7 @@ impl Connection {
         if !portal.is_immediate() {
             return Some(Left::Statement(portal));
         }
-        let before = self.mark();
+        let before = self.position();
         self.describe_rows(&portal);
         match run_now(&mut self.session, &mut self.out, &mut portal, None) {
             None => {
@@ -42,9 +42,9 @@ impl Connection {
 
     /// The rest of `query_now`.
     pub(super) async fn run_known(&mut self, frame: &Frame, portal: Portal) -> io::Result<()> {
-        let (text, before) = (portal.text(), self.mark());
+        let (text, before) = (portal.text(), self.position());
         if let Err(error) = self.run_portal(portal, true).await? {
-            if self.rewinds_outdated(before) {
+            if retry::rewind_if_outdated(self, before) {
                 return Box::pin(self.query(frame)).await;
             }
             self.take_description_back(before, &error, |own| own.query_text(frame));
@@ -75,7 +75,7 @@ impl Connection {
         }
         let count = statements.len();
         for (at, statement) in statements.into_iter().enumerate() {
-            let (text, range, before) = (statement.text.clone(), statement.range.clone(), self.mark());
+            let (text, range, before) = (statement.text.clone(), statement.range.clone(), self.position());
             self.session.begin_command();
             // Each has the time that is set when it begins; the first one's began with the message.
             self.begin_time();
@@ -88,7 +88,7 @@ impl Connection {
                 Err(error) => Err(error),
             };
             if let Err(error) = run {
-                if count == 1 && self.rewinds_outdated(before) {
+                if count == 1 && retry::rewind_if_outdated(self, before) {
                     return Box::pin(self.query(frame)).await;
                 }
                 self.take_description_back(before, &error, |_| text[range].to_owned());
@@ -99,15 +99,6 @@ impl Connection {
         self.sync_and_ready().await
     }
 
-    /// Whether a query has to begin again, since its columns changed between their description and its start.
-    fn rewinds_outdated(&mut self, before: Mark) -> bool {
-        let rewinds = self.session.take_outdated() && before.sent == self.sent;
-        if rewinds {
-            self.out.truncate(before.at);
-        }
-        rewinds
-    }
-
     fn query_text(&self, frame: &Frame) -> String {
         decode::text(self.input.body(frame)).unwrap_or_default().to_owned()
     }
@@ -116,7 +107,7 @@ impl Connection {
     /// computes constants before.
     fn take_description_back(
         &mut self,
-        before: Mark,
+        before: OutputPosition,
         error: &SqlError,
         text: impl FnOnce(&Connection) -> String,
     ) {
@@ -133,7 +124,7 @@ impl Connection {
     /// One statement to its CommandComplete; `last` ends the transaction of the query string.
     async fn run_portal(&mut self, portal: Portal, last: bool) -> io::Result<Sql<()>> {
         self.describe_rows(&portal);
-        let finished = self.run_to_commit(portal, last).await?;
+        let finished = retry::run_to_commit(self, portal, last).await?;
         Ok(finished.map(|step| self.complete(step)))
     }
 

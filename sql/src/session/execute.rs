@@ -10,11 +10,10 @@ use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
 use crate::exec::access::newest::may_miss_members;
-use crate::exec::access::{ExecContext, MayEnd, Progress, RowSink};
+use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::PlanSettings;
 use crate::info::effects::Effect;
 use crate::ir::OutputColumn;
-use crate::parse::alone::may_end;
 use crate::parse::{Body, Isolation, SessionStatement, Statement};
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, Source};
@@ -24,9 +23,6 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-/// Times that one statement is planned again because definitions keep changing.
-const MOST_REPLANS: usize = 5;
 
 impl Session {
     /// 25P02 in a failed block, but for the statements that leave it.
@@ -155,22 +151,6 @@ impl Session {
         prepared.uses.fetch_add(1, Ordering::Relaxed);
         let (depth, created) = (self.txn.savepoints.len(), self.statement_start);
         Ok(Portal { prepared, columns, formats, state, hold: false, depth, created, spent: Spent::default() })
-    }
-
-    /// A second copy of a portal whose statement is a transaction of its own, to be run when the first cannot be
-    /// serialized. READ COMMITTED has no such failures.
-    pub fn spare(&self, portal: &Portal) -> Option<Portal> {
-        let PortalState::Ready { prepared, params } = &portal.state else { return None };
-        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
-        let plan = prepared.plan.as_ref().filter(|_| alone && self.txn.modes.isolation.keeps_snapshot())?;
-        if matches!(plan.kind, PlanKind::Ddl(_)) {
-            return None;
-        }
-        let state = PortalState::Ready { prepared: prepared.clone(), params: params.clone() };
-        let (prepared, columns, formats) =
-            (portal.prepared.clone(), portal.columns.clone(), portal.formats.clone());
-        let Portal { hold, depth, created, .. } = *portal;
-        Some(Portal { prepared, columns, formats, state, hold, depth, created, spent: Spent::default() })
     }
 
     /// Runs a portal that memory alone can answer. `None`: nothing has happened, `run` does it.
@@ -314,72 +294,6 @@ impl Session {
                     ));
                 }
             }
-        }
-    }
-
-    /// The first call of a plan. A table may change between planning and running: as long as nothing is
-    /// done, the statement is planned again.
-    async fn run_first(
-        &mut self,
-        portal: &mut Portal,
-        mut prepared: Arc<Prepared>,
-        mut params: Vec<Datum>,
-        max_rows: Option<u64>,
-        sink: &mut dyn RowSink,
-    ) -> Result<Step> {
-        let mut replans = 0;
-        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
-        loop {
-            prepared = self.begin_plan(prepared).await?;
-            let plan = prepared.runs()?;
-            if plan.portable.is_some()
-                && let Some(statement) = &prepared.statement
-                && let Some(shipped) = Box::pin(self.ship(plan, statement, &params)).await?
-            {
-                return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
-            }
-            let ends = match &plan.kind {
-                PlanKind::Procedure(_) => alone,
-                PlanKind::Ddl(statement) => alone && may_end(statement),
-                _ => false,
-            };
-            if let Some(handle) = &mut self.txn.handle {
-                handle.may_end = if ends { MayEnd::Yes } else { MayEnd::No };
-            }
-            // A transaction that ends on its way has no place to go back to.
-            if let PlanKind::Ddl(_) = plan.kind
-                && !ends
-            {
-                let done = Box::pin(self.run_ddl(plan, sink)).await?;
-                Box::pin(self.finish_steps()).await?;
-                return Ok(Step::from(done));
-            }
-            let mut execution = dispatch::start(plan, params);
-            self.allow_again(plan);
-            let outcome = self.execute(&mut execution, max_rows, sink).await;
-            let has_waited = self.asks_again();
-            if self.txn.modes.isolation == Isolation::Serializable {
-                Box::pin(self.check_serializable(&outcome)).await?;
-            }
-            let error = match outcome {
-                Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
-                Ok(progress) => {
-                    portal.state = PortalState::Running(Box::new(execution));
-                    return Ok(progress.into());
-                }
-                Err(error) => error,
-            };
-            let planned_at = plan.catalog.version;
-            // Each wait leaves it with one more lock.
-            replans += usize::from(!has_waited);
-            if !error.needs_new_plan()
-                || replans > MOST_REPLANS
-                || !(has_waited || self.node.catalog.await_newer(planned_at).await)
-            {
-                return Err(error);
-            }
-            params = execution.into_params();
-            self.refresh_catalog()?;
         }
     }
 

@@ -151,16 +151,6 @@ impl Session {
             _ => false,
         }
     }
-
-    /// A statement of a batch has run: `last` commits the batch's transaction.
-    pub async fn finish(&mut self, last: bool) -> Result<()> {
-        if last && self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
-    }
-
-    /// Sync, or the end of a query string.
-    pub async fn sync(&mut self) -> Result<()> {
-        if self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
-    }
 }
 
 /// Whether nothing but the statement stands in its query string.

@@ -1,4 +1,4 @@
-//! Locks of tables: those that a plan takes before its snapshot, and beginning again after a wait.
+//! Locks of tables: those that a plan takes before its snapshot.
 //!
 //! A statement takes them right after its analysis, before the client is told its columns and parameters, so that it can
 //! be analysed again after a wait for ALTER TABLE. One that was prepared in an earlier transaction takes them when it runs.
@@ -6,17 +6,13 @@
 use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
+use crate::Result;
 use crate::exec::access::lock::wait_for_tables;
-use crate::exec::access::newest::{Again, learn_members, may_miss_members};
-use crate::exec::access::{Progress, RowSink, Steps};
+use crate::exec::access::newest::{learn_members, may_miss_members};
 use crate::parse::Isolation;
 use crate::plan::Plan;
 use crate::shared::Phase;
-use crate::{Result, SqlError, dispatch};
 use std::sync::Arc;
-
-/// How often a change of definitions begins again before it gives up with 40001.
-const MOST_TRIES: usize = 10;
 
 impl Session {
     /// Locks the tables of a statement that was just analysed. `false`: that takes `lock_analysed`.
@@ -52,12 +48,6 @@ impl Session {
             }
         }
         Ok(prepared)
-    }
-
-    /// Whether the statement that has just failed did not start: it read without locks, and ALTER TABLE has committed since
-    /// its analysis.
-    pub fn take_outdated(&mut self) -> bool {
-        std::mem::take(&mut self.txn.is_plan_outdated)
     }
 
     fn is_outdated(&self, plan: &Plan) -> bool {
@@ -111,39 +101,6 @@ impl Session {
         }
     }
 
-    /// Runs a change of definitions. It reads them before it has the lock of what it changes: when somebody
-    /// else was faster, it begins again with the newest ones.
-    pub(super) async fn run_ddl(&mut self, plan: &Arc<Plan>, sink: &mut dyn RowSink) -> Result<Progress> {
-        let may_take_steps = self.is_alone(plan);
-        for tries in 1..=MOST_TRIES {
-            // Going back gives up the locks that were waited for: the last try goes on instead.
-            if tries < MOST_TRIES {
-                self.allow_again(plan);
-            }
-            let handle = self.txn.handle.as_mut().expect("the query has begun");
-            handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
-            let start = handle.savepoint(&self.node);
-            let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
-            let has_waited = self.asks_again();
-            let again = !self.txn.modes.isolation.keeps_snapshot();
-            let handle = self.txn.handle.as_mut().expect("the query has begun");
-            match outcome {
-                Err(error) if again && error.needs_new_plan() => handle.rollback_to(&start)?,
-                Ok(progress) => {
-                    handle.release(start)?;
-                    return Ok(progress);
-                }
-                failed => return failed,
-            }
-            let seen = run::snapshot(handle).version;
-            if !has_waited {
-                self.node.catalog.await_newer(seen).await;
-            }
-            self.start_query()?;
-        }
-        Err(SqlError::schema_changed())
-    }
-
     /// A reader that ends with its statement needs no lock as long as nobody wants the table for himself. If
     /// somebody does only since its analysis, the reader was first.
     fn must_lock(&self, plan: &Plan) -> bool {
@@ -171,17 +128,5 @@ impl Session {
             handle.check_writable(format_args!("SELECT {}", strength.clause()))?;
         }
         Ok(handle.try_lock_tables(&self.node, &plan.locks.tables))
-    }
-
-    /// Before the first call of an execution.
-    pub(super) fn allow_again(&mut self, plan: &Plan) {
-        if let Some(handle) = &mut self.txn.handle {
-            handle.again = Again::at_start(plan, handle.options().isolation);
-        }
-    }
-
-    /// After it: whether it wants to begin again because it has waited.
-    pub(super) fn asks_again(&mut self) -> bool {
-        self.txn.handle.as_mut().is_some_and(|handle| handle.again.end())
     }
 }

@@ -1,0 +1,310 @@
+//! Runs a statement to its commit, and retries it while the client has received none of its output.
+//!
+//! | Cause | What is retried | Where |
+//! |---|---|---|
+//! | 40001 in a single-statement transaction above READ COMMITTED | the transaction | `run_to_commit`, `run_until_sync` |
+//! | the same at Sync, while the response to Execute is still buffered | the transaction | `retry_at_sync` |
+//! | the result columns changed after they were described | the simple query | `rewind_if_outdated` |
+//! | the plan is stale, or the executor waited for a partition (`Again`) | the statement, replanned | `Session::run_first` |
+//! | concurrent DDL committed first | the DDL statement, from a savepoint | `Session::run_ddl` |
+
+use super::lifecycle::{Session, Step};
+use super::meter::Spent;
+use super::portals::{Portal, PortalState};
+use super::run;
+use super::statements::Prepared;
+use crate::exec::access::newest::Again;
+use crate::exec::access::{MayEnd, Progress, RowSink, Steps};
+use crate::parse::Isolation;
+use crate::parse::alone::may_end;
+use crate::plan::{Plan, PlanKind};
+use crate::shared::Phase;
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState, dispatch};
+use std::io;
+use std::sync::Arc;
+
+/// Retries of a transaction after serialization failures.
+const MAX_SERIALIZATION_RETRIES: usize = 10;
+/// Times that one statement is planned again because definitions keep changing.
+const MOST_REPLANS: usize = 5;
+/// How often a change of definitions begins again before it gives up with 40001.
+const MOST_TRIES: usize = 10;
+
+/// A client connection whose buffered output can be discarded.
+pub trait Frontend {
+    fn session(&mut self) -> &mut Session;
+
+    /// The current end of the output.
+    fn position(&self) -> OutputPosition;
+
+    /// The output that has not been sent.
+    fn output(&mut self) -> &mut Vec<u8>;
+
+    /// Restarts `statement_timeout`.
+    fn restart_timeout(&mut self);
+
+    /// Runs a portal until it is done or suspended, and writes its rows to the output.
+    fn run(
+        &mut self,
+        portal: &mut Portal,
+        max_rows: Option<u64>,
+    ) -> impl Future<Output = io::Result<Result<Step>>> + Send;
+}
+
+/// A position in the output of a `Frontend`.
+#[derive(Clone, Copy)]
+pub struct OutputPosition {
+    /// Offset in the buffer.
+    pub at: usize,
+    /// How often the buffer had been sent by then.
+    pub sent: u64,
+}
+
+/// A statement that has run, and is retried if its commit at Sync fails.
+pub struct PendingCommit {
+    portal: Portal,
+    rows_start: OutputPosition,
+    rows_end: usize,
+}
+
+/// Runs a portal to its last row, and commits if it is the `last` of its query string.
+pub async fn run_to_commit(
+    frontend: &mut impl Frontend,
+    mut portal: Portal,
+    last: bool,
+) -> io::Result<Result<Step>> {
+    let start = frontend.position();
+    let mut retries = 0;
+    loop {
+        let may_retry = last && retries < MAX_SERIALIZATION_RETRIES;
+        let spare = if may_retry { frontend.session().spare(&portal) } else { None };
+        let finished = match frontend.run(&mut portal, None).await? {
+            Ok(step) => frontend.session().finish(last).await.map(|()| step),
+            Err(error) => Err(error),
+        };
+        let Err(error) = finished else { return Ok(finished) };
+        match spare {
+            Some(spare) if restart(frontend, &error, start) => portal = spare,
+            _ => return Ok(Err(error)),
+        }
+        retries += 1;
+    }
+}
+
+/// Runs a portal of the extended protocol. `pending` receives what `retry_at_sync` needs.
+pub async fn run_until_sync(
+    frontend: &mut impl Frontend,
+    portal: &mut Portal,
+    max_rows: Option<u64>,
+    pending: &mut Option<PendingCommit>,
+) -> io::Result<Result<Step>> {
+    let rows_start = frontend.position();
+    let mut retries = 0;
+    loop {
+        let spare = if retries < MAX_SERIALIZATION_RETRIES { frontend.session().spare(portal) } else { None };
+        let error = match frontend.run(portal, max_rows).await? {
+            Ok(Step::Done(tag)) => {
+                *pending = spare.map(|portal| PendingCommit {
+                    portal,
+                    rows_start,
+                    rows_end: frontend.position().at,
+                });
+                return Ok(Ok(Step::Done(tag)));
+            }
+            Ok(step) => return Ok(Ok(step)),
+            Err(error) => error,
+        };
+        match spare {
+            Some(spare) if restart(frontend, &error, rows_start) => *portal = spare,
+            _ => return Ok(Err(error)),
+        }
+        retries += 1;
+    }
+}
+
+/// Retries a statement whose commit at Sync failed with `error`. The new rows replace the buffered ones.
+pub async fn retry_at_sync(
+    frontend: &mut impl Frontend,
+    pending: Option<PendingCommit>,
+    error: SqlError,
+) -> io::Result<Result<()>> {
+    let Some(PendingCommit { portal, rows_start, rows_end }) = pending else { return Ok(Err(error)) };
+    // CommandComplete, and the responses to messages between Execute and Sync.
+    let following = frontend.output().get(rows_end..).unwrap_or_default().to_vec();
+    if !restart(frontend, &error, rows_start) {
+        return Ok(Err(error));
+    }
+    frontend.restart_timeout();
+    let outcome = run_to_commit(frontend, portal, true).await?;
+    if outcome.is_ok() {
+        frontend.output().extend_from_slice(&following);
+    }
+    Ok(outcome.map(drop))
+}
+
+/// Whether to retry a failed query that never started: it took no locks, and ALTER TABLE committed after its analysis.
+/// Its row description is then discarded.
+pub fn rewind_if_outdated(frontend: &mut impl Frontend, start: OutputPosition) -> bool {
+    std::mem::take(&mut frontend.session().txn.is_plan_outdated) && rewind(frontend, start)
+}
+
+/// Discards the failed attempt and begins a new transaction. Returns `false` if the client must see the error.
+fn restart(frontend: &mut impl Frontend, error: &SqlError, start: OutputPosition) -> bool {
+    if error.code() != SqlState::SERIALIZATION_FAILURE || !rewind(frontend, start) {
+        return false;
+    }
+    let session = frontend.session();
+    session.take_notices();
+    session.fail();
+    session.begin_command();
+    true
+}
+
+/// Discards the output after `start`, unless some of it has been sent.
+fn rewind(frontend: &mut impl Frontend, start: OutputPosition) -> bool {
+    let is_unsent = frontend.position().sent == start.sent;
+    if is_unsent {
+        frontend.output().truncate(start.at);
+    }
+    is_unsent
+}
+
+impl Session {
+    /// A statement of a batch has run: `last` commits the batch's transaction.
+    pub async fn finish(&mut self, last: bool) -> Result<()> {
+        if last && self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
+    }
+
+    /// Sync, or the end of a query string.
+    pub async fn sync(&mut self) -> Result<()> {
+        if self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
+    }
+
+    /// A second copy of a portal whose statement is a transaction of its own, to be run when the first cannot be
+    /// serialized. READ COMMITTED has no such failures.
+    fn spare(&self, portal: &Portal) -> Option<Portal> {
+        let PortalState::Ready { prepared, params } = &portal.state else { return None };
+        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
+        let plan = prepared.plan.as_ref().filter(|_| alone && self.txn.modes.isolation.keeps_snapshot())?;
+        if matches!(plan.kind, PlanKind::Ddl(_)) {
+            return None;
+        }
+        let state = PortalState::Ready { prepared: prepared.clone(), params: params.clone() };
+        let (prepared, columns, formats) =
+            (portal.prepared.clone(), portal.columns.clone(), portal.formats.clone());
+        let Portal { hold, depth, created, .. } = *portal;
+        Some(Portal { prepared, columns, formats, state, hold, depth, created, spent: Spent::default() })
+    }
+
+    /// The first call of a plan. A table may change between planning and running: as long as nothing is
+    /// done, the statement is planned again.
+    pub(super) async fn run_first(
+        &mut self,
+        portal: &mut Portal,
+        mut prepared: Arc<Prepared>,
+        mut params: Vec<Datum>,
+        max_rows: Option<u64>,
+        sink: &mut dyn RowSink,
+    ) -> Result<Step> {
+        let mut replans = 0;
+        let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
+        loop {
+            prepared = self.begin_plan(prepared).await?;
+            let plan = prepared.runs()?;
+            if plan.portable.is_some()
+                && let Some(statement) = &prepared.statement
+                && let Some(shipped) = Box::pin(self.ship(plan, statement, &params)).await?
+            {
+                return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
+            }
+            let ends = match &plan.kind {
+                PlanKind::Procedure(_) => alone,
+                PlanKind::Ddl(statement) => alone && may_end(statement),
+                _ => false,
+            };
+            if let Some(handle) = &mut self.txn.handle {
+                handle.may_end = if ends { MayEnd::Yes } else { MayEnd::No };
+            }
+            // A transaction that ends on its way has no place to go back to.
+            if let PlanKind::Ddl(_) = plan.kind
+                && !ends
+            {
+                let done = Box::pin(self.run_ddl(plan, sink)).await?;
+                Box::pin(self.finish_steps()).await?;
+                return Ok(Step::from(done));
+            }
+            let mut execution = dispatch::start(plan, params);
+            self.allow_again(plan);
+            let outcome = self.execute(&mut execution, max_rows, sink).await;
+            let has_waited = self.asks_again();
+            if self.txn.modes.isolation == Isolation::Serializable {
+                Box::pin(self.check_serializable(&outcome)).await?;
+            }
+            let error = match outcome {
+                Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
+                Ok(progress) => {
+                    portal.state = PortalState::Running(Box::new(execution));
+                    return Ok(progress.into());
+                }
+                Err(error) => error,
+            };
+            let planned_at = plan.catalog.version;
+            // Each wait leaves it with one more lock.
+            replans += usize::from(!has_waited);
+            if !error.needs_new_plan()
+                || replans > MOST_REPLANS
+                || !(has_waited || self.node.catalog.await_newer(planned_at).await)
+            {
+                return Err(error);
+            }
+            params = execution.into_params();
+            self.refresh_catalog()?;
+        }
+    }
+
+    /// Runs a change of definitions. It reads them before it has the lock of what it changes: when somebody
+    /// else was faster, it begins again with the newest ones.
+    async fn run_ddl(&mut self, plan: &Arc<Plan>, sink: &mut dyn RowSink) -> Result<Progress> {
+        let may_take_steps = self.is_alone(plan);
+        for tries in 1..=MOST_TRIES {
+            // Going back gives up the locks that were waited for: the last try goes on instead.
+            if tries < MOST_TRIES {
+                self.allow_again(plan);
+            }
+            let handle = self.txn.handle.as_mut().expect("the query has begun");
+            handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
+            let start = handle.savepoint(&self.node);
+            let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
+            let has_waited = self.asks_again();
+            let again = !self.txn.modes.isolation.keeps_snapshot();
+            let handle = self.txn.handle.as_mut().expect("the query has begun");
+            match outcome {
+                Err(error) if again && error.needs_new_plan() => handle.rollback_to(&start)?,
+                Ok(progress) => {
+                    handle.release(start)?;
+                    return Ok(progress);
+                }
+                failed => return failed,
+            }
+            let seen = run::snapshot(handle).version;
+            if !has_waited {
+                self.node.catalog.await_newer(seen).await;
+            }
+            self.start_query()?;
+        }
+        Err(SqlError::schema_changed())
+    }
+
+    /// Before the first call of an execution.
+    fn allow_again(&mut self, plan: &Plan) {
+        if let Some(handle) = &mut self.txn.handle {
+            handle.again = Again::at_start(plan, handle.options().isolation);
+        }
+    }
+
+    /// After it: whether it wants to begin again because it has waited.
+    fn asks_again(&mut self) -> bool {
+        self.txn.handle.as_mut().is_some_and(|handle| handle.again.end())
+    }
+}
