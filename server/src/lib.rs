@@ -4,6 +4,7 @@
 //! - `backups`: what SQL and the command line ask of the crate `backup`.
 //! - `caller`: what steps of sagas say to other systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
+//! - `program`: runs a command; `main` calls it.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: who gets its open files.
@@ -33,6 +34,7 @@ pub mod operate;
 mod password;
 pub mod pgwire;
 mod private;
+pub mod program;
 mod proxy;
 pub mod recover;
 mod reload;

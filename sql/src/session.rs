@@ -6,6 +6,9 @@
 //! - extended query: `parse`, `bind`, `describe_…`, `run` with a portal, `close_…`, `sync`.
 //! - any error goes to `fail`, which rolls back or marks the block as failed.
 //!
+//! An `async fn` is compiled in every crate that awaits it. Large or rare steps are therefore plain functions that return a
+//! `BoxFuture`. `run`, `finish` and `sync` are not boxed, because every statement would pay for the allocation.
+//!
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
 //!   `image`: what moves to another node.

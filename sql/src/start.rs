@@ -9,17 +9,20 @@ use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
 use crate::{Result, analyze, jobs};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::TxnDb;
 
 /// Opens the SQL layer over a store, and lets the jobs go on that were under way when the node stopped.
-pub async fn start(db: Arc<TxnDb>, options: SqlOptions) -> Result<Arc<SqlNode>> {
-    let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
-    let node = SqlNode::load(db, options, engine).await?;
-    migration::run(&node).await;
-    upgrades::run(&node).await;
-    jobs::start(&node);
-    batch::columnar::start(&node)?;
-    analyze::automatic::start(&node);
-    Ok(node)
+pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<Arc<SqlNode>>> {
+    Box::pin(async move {
+        let engine = Engine::new(options.memory_bytes, batch::with_planner)?;
+        let node = SqlNode::load(db, options, engine).await?;
+        migration::run(&node).await;
+        upgrades::run(&node).await;
+        jobs::start(&node);
+        batch::columnar::start(&node)?;
+        analyze::automatic::start(&node);
+        Ok(node)
+    })
 }

@@ -6,6 +6,7 @@ use crate::Result;
 use crate::copy::{CopyIn, CopyOut, CopyPlan, CopyRows, CopyStep};
 use crate::parse::{Copy, Statement};
 use crate::plan::PlanContext;
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 impl Session {
@@ -18,39 +19,51 @@ impl Session {
     }
 
     /// Begins COPY FROM STDIN; to be called before the client is asked for data.
-    pub async fn copy_in(&mut self, plan: Arc<CopyPlan>) -> Result<CopyIn> {
-        let mut copy = CopyIn::new(plan)?;
-        self.with_context(async |cx| copy.begin(cx).await).await?;
-        Ok(copy)
+    pub fn copy_in(&mut self, plan: Arc<CopyPlan>) -> BoxFuture<'_, Result<CopyIn>> {
+        Box::pin(async move {
+            let mut copy = CopyIn::new(plan)?;
+            self.with_context(async |cx| copy.begin(cx).await).await?;
+            Ok(copy)
+        })
     }
 
     /// A CopyData of the client.
-    pub async fn copy_push(&mut self, copy: &mut CopyIn, data: &[u8]) -> Result<()> {
-        let pushed = self.with_context(async |cx| copy.push(cx, data).await).await;
-        pushed.inspect_err(|error| self.measure_failure(error))
+    pub fn copy_push<'a>(&'a mut self, copy: &'a mut CopyIn, data: &'a [u8]) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let pushed = self.with_context(async |cx| copy.push(cx, data).await).await;
+            pushed.inspect_err(|error| self.measure_failure(error))
+        })
     }
 
     /// CopyDone: the number of rows.
-    pub async fn copy_finish(&mut self, copy: CopyIn) -> Result<u64> {
-        let rows = self.with_context(async |cx| copy.finish(cx).await).await;
-        let rows = rows.inspect_err(|error| self.measure_failure(error))?;
-        self.measure_copy(rows);
-        Ok(rows)
+    pub fn copy_finish(&mut self, copy: CopyIn) -> BoxFuture<'_, Result<u64>> {
+        Box::pin(async move {
+            let rows = self.with_context(async |cx| copy.finish(cx).await).await;
+            let rows = rows.inspect_err(|error| self.measure_failure(error))?;
+            self.measure_copy(rows);
+            Ok(rows)
+        })
     }
 
     /// More rows of COPY TO STDOUT.
-    pub async fn copy_next(&mut self, copy: &mut CopyOut, rows: &mut CopyRows) -> Result<CopyStep> {
-        if let Some(plan) = copy.unbegun().cloned()
-            && let Some(query) = plan.portable_query()
-            && let Some(shipped) = Box::pin(self.ship(plan.statement(), query, &[])).await?
-        {
-            copy.take_rows_from(shipped);
-        }
-        let step = self.with_context(async |cx| copy.next(cx, rows).await).await;
-        let step = step.inspect_err(|error| self.measure_failure(error))?;
-        if let CopyStep::Done(rows) = step {
-            self.measure_copy(rows);
-        }
-        Ok(step)
+    pub fn copy_next<'a>(
+        &'a mut self,
+        copy: &'a mut CopyOut,
+        rows: &'a mut CopyRows,
+    ) -> BoxFuture<'a, Result<CopyStep>> {
+        Box::pin(async move {
+            if let Some(plan) = copy.unbegun().cloned()
+                && let Some(query) = plan.portable_query()
+                && let Some(shipped) = self.ship(plan.statement(), query, &[]).await?
+            {
+                copy.take_rows_from(shipped);
+            }
+            let step = self.with_context(async |cx| copy.next(cx, rows).await).await;
+            let step = step.inspect_err(|error| self.measure_failure(error))?;
+            if let CopyStep::Done(rows) = step {
+                self.measure_copy(rows);
+            }
+            Ok(step)
+        })
     }
 }

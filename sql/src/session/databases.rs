@@ -6,6 +6,7 @@ use crate::parse::definition::ObjectKind;
 use crate::parse::{Body, Definition, Statement};
 use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
 use crate::{Oid, Result, SqlError, SqlState};
+use futures::future::BoxFuture;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -16,27 +17,29 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 impl Session {
     /// What some definitions ask for: no block around them, and nobody in a database that goes or is copied.
-    pub(super) async fn check_alone(&mut self, statement: &Statement) -> Result<()> {
-        if let Some(what) = runs_alone(statement) {
-            self.txn.prevent_block(what)?;
-        }
-        let Body::Definition(definition) = &statement.body else { return Ok(()) };
-        match &**definition {
-            Definition::Drop { kind: ObjectKind::Database, names, force, .. } => {
-                for name in names.iter().filter_map(|name| name.0.last()?.as_ident()) {
-                    self.empty_database(&name.value, "database", *force).await?;
-                }
-                Ok(())
+    pub(super) fn check_alone<'a>(&'a mut self, statement: &'a Statement) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            if let Some(what) = runs_alone(statement) {
+                self.txn.prevent_block(what)?;
             }
-            Definition::CreateDatabase { options, .. } => {
-                let template = options.iter().find(|(name, _)| name == "template");
-                match template.filter(|(_, name)| !crate::ddl::is_template(name)) {
-                    Some((_, template)) => self.empty_database(template, "source database", false).await,
-                    None => Ok(()),
+            let Body::Definition(definition) = &statement.body else { return Ok(()) };
+            match &**definition {
+                Definition::Drop { kind: ObjectKind::Database, names, force, .. } => {
+                    for name in names.iter().filter_map(|name| name.0.last()?.as_ident()) {
+                        self.empty_database(&name.value, "database", *force).await?;
+                    }
+                    Ok(())
                 }
+                Definition::CreateDatabase { options, .. } => {
+                    let template = options.iter().find(|(name, _)| name == "template");
+                    match template.filter(|(_, name)| !crate::ddl::is_template(name)) {
+                        Some((_, template)) => self.empty_database(template, "source database", false).await,
+                        None => Ok(()),
+                    }
+                }
+                _ => Ok(()),
             }
-            _ => Ok(()),
-        }
+        })
     }
 
     /// Waits for the others in a database to leave, after it has shown them out when `force` says so. 55006 when they stay.

@@ -9,6 +9,7 @@ use crate::exec::write::check_waiting;
 use crate::node::Sagas;
 use crate::shared::usage::DatabaseCount;
 use crate::shared::{Notification, Phase, SessionHandle, Sessions};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// LISTEN, NOTIFY and the like of a transaction: they belong to its commit.
@@ -92,7 +93,7 @@ impl Session {
         self.check_deferred().await?;
         for name in self.portals.holding() {
             let mut cursor = Cursor::take(&self.info.kept, &name)?;
-            let read = Box::pin(self.with_context(async |cx| cursor.read_to_end(cx).await)).await;
+            let read = self.materialize_cursor(&mut cursor).await;
             cursor.bring_back(&self.info.kept);
             read?;
             // Its functions may have written rows.
@@ -101,7 +102,7 @@ impl Session {
         if let Some(handle) = &self.txn.handle
             && self.info.temporary_schema(run::snapshot(handle)).is_some()
         {
-            Box::pin(self.with_context(async |cx| crate::ddl::at_commit(cx).await)).await?;
+            self.run_on_commit_actions().await?;
         }
         let announcements = self.announcements();
         let then = || {
@@ -119,9 +120,21 @@ impl Session {
     pub(super) async fn check_deferred(&mut self) -> Result<()> {
         // What few transactions need is boxed: the future of every commit would be as large.
         if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
-            Box::pin(self.with_context(async |cx| check_waiting(cx, true).await)).await?;
+            self.run_deferred_checks().await?;
         }
         Ok(())
+    }
+
+    fn materialize_cursor<'a>(&'a mut self, cursor: &'a mut Cursor) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.with_context(async move |cx| cursor.read_to_end(cx).await))
+    }
+
+    fn run_on_commit_actions(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.with_context(async |cx| crate::ddl::at_commit(cx).await))
+    }
+
+    fn run_deferred_checks(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.with_context(async |cx| check_waiting(cx, true).await))
     }
 
     /// What others hear of when the transaction has committed. `None`: of nothing.
@@ -139,15 +152,17 @@ impl Session {
     }
 
     /// The client has left: what is open is rolled back, and its temporary objects go.
-    pub async fn close(&mut self) {
-        self.rollback();
-        self.measure_session();
-        let database = self.info.database;
-        let Some(catalog) = self.node.catalog.snapshot(database) else { return };
-        if let Some(schema) = self.info.temporary_schema(&catalog) {
-            // What cannot be dropped now is dropped when the node starts again.
-            let _ = self.node.drop_temporary(database, schema).await;
-        }
+    pub fn close(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.rollback();
+            self.measure_session();
+            let database = self.info.database;
+            let Some(catalog) = self.node.catalog.snapshot(database) else { return };
+            if let Some(schema) = self.info.temporary_schema(&catalog) {
+                // What cannot be dropped now is dropped when the node starts again.
+                let _ = self.node.drop_temporary(database, schema).await;
+            }
+        })
     }
 
     /// The transaction has gone elsewhere: what the session did in it stays.

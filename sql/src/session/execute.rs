@@ -234,7 +234,7 @@ impl Session {
             match std::mem::replace(&mut portal.state, PortalState::Done) {
                 PortalState::Ready { prepared, params } => {
                     if let Some(PlanKind::Ddl(statement)) = prepared.plan.as_ref().map(|plan| &plan.kind) {
-                        Box::pin(self.check_alone(statement)).await?;
+                        self.check_alone(statement).await?;
                     }
                     return self.run_first(portal, prepared, params, max_rows, sink).await;
                 }
@@ -246,21 +246,19 @@ impl Session {
                     return Ok(progress.into());
                 }
                 PortalState::Shipped(shipped) => {
-                    return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
+                    return self.run_shipped(portal, shipped, max_rows, sink).await;
                 }
-                PortalState::Session(params) => {
-                    match Box::pin(self.utility(portal.prepared.clone(), params)).await? {
-                        utility::Outcome::Done(tag) => return Ok(Step::Done(tag)),
-                        utility::Outcome::Next(state) => {
-                            if let PortalState::Ready { prepared, .. } = &state {
-                                portal.spent.executes = Some(prepared.clone());
-                            }
-                            portal.state = state;
+                PortalState::Session(params) => match self.utility(portal.prepared.clone(), params).await? {
+                    utility::Outcome::Done(tag) => return Ok(Step::Done(tag)),
+                    utility::Outcome::Next(state) => {
+                        if let PortalState::Ready { prepared, .. } = &state {
+                            portal.spent.executes = Some(prepared.clone());
                         }
+                        portal.state = state;
                     }
-                }
+                },
                 PortalState::Fetch(mut fetch) => {
-                    let step = Box::pin(self.fetch_forward(&mut fetch, max_rows, sink)).await?;
+                    let step = self.fetch_forward(&mut fetch, max_rows, sink).await?;
                     if !matches!(step, Step::Done(_)) {
                         portal.state = PortalState::Fetch(fetch);
                     }

@@ -7,6 +7,7 @@ use crate::log::audit::Outcome;
 use crate::plan::{Plan, PlanKind};
 use crate::shared::{JobRecord, Phase};
 use crate::{Result, SqlError, jobs};
+use futures::future::BoxFuture;
 use std::pin::pin;
 
 impl Session {
@@ -20,15 +21,17 @@ impl Session {
 
     /// Does what the statement has left: its transaction commits, then its jobs run. A job that fails, or whose
     /// statement is cancelled, takes those behind it along; when the session ends, they go on without it.
-    pub(super) async fn finish_steps(&mut self) -> Result<()> {
-        let Some(handle) = &mut self.txn.handle else { return Ok(()) };
-        let Steps::Begun(records) = std::mem::take(&mut handle.steps) else { return Ok(()) };
-        // The first commit does not decide: a job that fails undoes it.
-        let mut audit = std::mem::take(&mut handle.audit);
-        audit.presume(Outcome::Unknown);
-        let done = self.run_jobs(records).await;
-        audit.settle(Outcome::of_commit(&done));
-        done
+    pub(super) fn finish_steps(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some(handle) = &mut self.txn.handle else { return Ok(()) };
+            let Steps::Begun(records) = std::mem::take(&mut handle.steps) else { return Ok(()) };
+            // The first commit does not decide: a job that fails undoes it.
+            let mut audit = std::mem::take(&mut handle.audit);
+            audit.presume(Outcome::Unknown);
+            let done = self.run_jobs(records).await;
+            audit.settle(Outcome::of_commit(&done));
+            done
+        })
     }
 
     async fn run_jobs(&mut self, records: Vec<JobRecord>) -> Result<()> {

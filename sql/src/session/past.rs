@@ -15,6 +15,7 @@ use crate::shared::Phase;
 use crate::shared::backup_words::ts_of;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use storage::Ts;
 
@@ -95,20 +96,22 @@ impl Session {
     }
 
     /// Makes rows and definitions of the transaction's moment final.
-    pub(super) async fn seal_past(&mut self) -> Result<()> {
-        let Some(Unsealed { ts, published }) = self.txn.unsealed else { return Ok(()) };
-        self.with_context(async move |cx| {
-            cx.node.db.seal(ts).await.map_err(txn_error)?;
-            cx.node.catalog.await_published(ts).await;
+    pub(super) fn seal_past(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some(Unsealed { ts, published }) = self.txn.unsealed else { return Ok(()) };
+            self.with_context(async move |cx| {
+                cx.node.db.seal(ts).await.map_err(txn_error)?;
+                cx.node.catalog.await_published(ts).await;
+                Ok(())
+            })
+            .await?;
+            if self.node.catalog.last_published() != published {
+                let catalog = self.catalog_at(ts)?;
+                self.txn.handle.as_mut().expect("it has just been lent").refresh_catalog(&catalog);
+            }
+            self.txn.unsealed = None;
             Ok(())
         })
-        .await?;
-        if self.node.catalog.last_published() != published {
-            let catalog = self.catalog_at(ts)?;
-            self.txn.handle.as_mut().expect("it has just been lent").refresh_catalog(&catalog);
-        }
-        self.txn.unsealed = None;
-        Ok(())
     }
 
     fn catalog_at(&self, ts: Ts) -> Result<Arc<CatalogSnapshot>> {

@@ -21,6 +21,7 @@ use crate::plan::{Plan, PlanKind};
 use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, dispatch};
+use futures::future::BoxFuture;
 use std::io;
 use std::sync::Arc;
 
@@ -214,9 +215,9 @@ impl Session {
             let plan = prepared.runs()?;
             if plan.portable.is_some()
                 && let Some(statement) = &prepared.statement
-                && let Some(shipped) = Box::pin(self.ship(plan, statement, &params)).await?
+                && let Some(shipped) = self.ship(plan, statement, &params).await?
             {
-                return Box::pin(self.run_shipped(portal, shipped, max_rows, sink)).await;
+                return self.run_shipped(portal, shipped, max_rows, sink).await;
             }
             let ends = match &plan.kind {
                 PlanKind::Procedure(_) => alone,
@@ -230,8 +231,8 @@ impl Session {
             if let PlanKind::Ddl(_) = plan.kind
                 && !ends
             {
-                let done = Box::pin(self.run_ddl(plan, sink)).await?;
-                Box::pin(self.finish_steps()).await?;
+                let done = self.run_ddl(plan, sink).await?;
+                self.finish_steps().await?;
                 return Ok(Step::from(done));
             }
             let mut execution = dispatch::start(plan, params);
@@ -239,7 +240,7 @@ impl Session {
             let outcome = self.execute(&mut execution, max_rows, sink).await;
             let has_waited = self.asks_again();
             if self.txn.modes.isolation == Isolation::Serializable {
-                Box::pin(self.check_serializable(&outcome)).await?;
+                self.check_serializable(&outcome).await?;
             }
             let error = match outcome {
                 Ok(Progress::Done(tag)) => return Ok(Step::Done(tag)),
@@ -265,35 +266,41 @@ impl Session {
 
     /// Runs a change of definitions. It reads them before it has the lock of what it changes: when somebody
     /// else was faster, it begins again with the newest ones.
-    async fn run_ddl(&mut self, plan: &Arc<Plan>, sink: &mut dyn RowSink) -> Result<Progress> {
-        let may_take_steps = self.is_alone(plan);
-        for tries in 1..=MOST_TRIES {
-            // Going back gives up the locks that were waited for: the last try goes on instead.
-            if tries < MOST_TRIES {
-                self.allow_again(plan);
-            }
-            let handle = self.txn.handle.as_mut().expect("the query has begun");
-            handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
-            let start = handle.savepoint(&self.node);
-            let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
-            let has_waited = self.asks_again();
-            let again = !self.txn.modes.isolation.keeps_snapshot();
-            let handle = self.txn.handle.as_mut().expect("the query has begun");
-            match outcome {
-                Err(error) if again && error.needs_new_plan() => handle.rollback_to(&start)?,
-                Ok(progress) => {
-                    handle.release(start)?;
-                    return Ok(progress);
+    fn run_ddl<'a>(
+        &'a mut self,
+        plan: &'a Arc<Plan>,
+        sink: &'a mut dyn RowSink,
+    ) -> BoxFuture<'a, Result<Progress>> {
+        Box::pin(async move {
+            let may_take_steps = self.is_alone(plan);
+            for tries in 1..=MOST_TRIES {
+                // Going back gives up the locks that were waited for: the last try goes on instead.
+                if tries < MOST_TRIES {
+                    self.allow_again(plan);
                 }
-                failed => return failed,
+                let handle = self.txn.handle.as_mut().expect("the query has begun");
+                handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
+                let start = handle.savepoint(&self.node);
+                let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
+                let has_waited = self.asks_again();
+                let again = !self.txn.modes.isolation.keeps_snapshot();
+                let handle = self.txn.handle.as_mut().expect("the query has begun");
+                match outcome {
+                    Err(error) if again && error.needs_new_plan() => handle.rollback_to(&start)?,
+                    Ok(progress) => {
+                        handle.release(start)?;
+                        return Ok(progress);
+                    }
+                    failed => return failed,
+                }
+                let seen = run::snapshot(handle).version;
+                if !has_waited {
+                    self.node.catalog.await_newer(seen).await;
+                }
+                self.start_query()?;
             }
-            let seen = run::snapshot(handle).version;
-            if !has_waited {
-                self.node.catalog.await_newer(seen).await;
-            }
-            self.start_query()?;
-        }
-        Err(SqlError::schema_changed())
+            Err(SqlError::schema_changed())
+        })
     }
 
     /// Before the first call of an execution.

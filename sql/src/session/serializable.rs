@@ -3,6 +3,7 @@
 use super::lifecycle::Session;
 use crate::exec::access::Progress;
 use crate::{Result, SqlState, txn_error};
+use futures::future::BoxFuture;
 
 /// Statements after which a transaction's reads are checked, from its first write on. A check can cost as much as the
 /// validation at commit, so one after every statement would take quadratic time.
@@ -18,13 +19,18 @@ impl Session {
 
     /// 40001 in place of a statement's outcome if the transaction cannot commit any more. That includes a unique violation
     /// after reads that are out of date: the transaction may have looked for the key, and a retry would find it.
-    pub(super) async fn check_serializable(&mut self, outcome: &Result<Progress>) -> Result<()> {
-        match outcome {
-            Ok(Progress::Done(_)) if self.is_read_check_due() => self.txn.read_checks += 1,
-            Err(error) if error.code() == SqlState::UNIQUE_VIOLATION => {}
-            _ => return Ok(()),
-        }
-        let Some(handle) = &mut self.txn.handle else { return Ok(()) };
-        handle.open(&self.node).check_reads().await.map_err(txn_error)
+    pub(super) fn check_serializable<'a>(
+        &'a mut self,
+        outcome: &'a Result<Progress>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            match outcome {
+                Ok(Progress::Done(_)) if self.is_read_check_due() => self.txn.read_checks += 1,
+                Err(error) if error.code() == SqlState::UNIQUE_VIOLATION => {}
+                _ => return Ok(()),
+            }
+            let Some(handle) = &mut self.txn.handle else { return Ok(()) };
+            handle.open(&self.node).check_reads().await.map_err(txn_error)
+        })
     }
 }

@@ -10,41 +10,46 @@ use crate::parse::Statement;
 use crate::plan::Plan;
 use crate::shared::Phase;
 use crate::types::Datum;
+use futures::future::BoxFuture;
 
 impl Session {
     /// Hands a query that has its locks to a follower. `None`: it runs here.
-    pub(super) async fn ship(
-        &mut self,
-        plan: &Plan,
-        statement: &Statement,
-        params: &[Datum],
-    ) -> Result<Option<Box<Shipped>>> {
-        let info = self.info()?;
-        // A follower reads the text at another time, and keeps what it has read.
-        if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {
-            return Ok(None);
-        }
-        let modes = self.txn.modes;
-        let is_alone = self.txn.phase == Phase::Implicit && !modes.isolation.keeps_snapshot();
-        let staleness = self.settings.live().max_staleness.filter(|_| is_alone);
-        let shipment =
-            Shipment { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
-        let shipped = self.with_context(async |cx| follower::ship(shipment, cx).await).await?;
-        Ok(shipped.map(Box::new))
+    pub(super) fn ship<'a>(
+        &'a mut self,
+        plan: &'a Plan,
+        statement: &'a Statement,
+        params: &'a [Datum],
+    ) -> BoxFuture<'a, Result<Option<Box<Shipped>>>> {
+        Box::pin(async move {
+            let info = self.info()?;
+            // A follower reads the text at another time, and keeps what it has read.
+            if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {
+                return Ok(None);
+            }
+            let modes = self.txn.modes;
+            let is_alone = self.txn.phase == Phase::Implicit && !modes.isolation.keeps_snapshot();
+            let staleness = self.settings.live().max_staleness.filter(|_| is_alone);
+            let shipment =
+                Shipment { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
+            let shipped = self.with_context(async |cx| follower::ship(shipment, cx).await).await?;
+            Ok(shipped.map(Box::new))
+        })
     }
 
     /// One call of such a query; the portal keeps it while there is more.
-    pub(super) async fn run_shipped(
-        &mut self,
-        portal: &mut Portal,
+    pub(super) fn run_shipped<'a>(
+        &'a mut self,
+        portal: &'a mut Portal,
         mut shipped: Box<Shipped>,
         max_rows: Option<u64>,
-        sink: &mut dyn RowSink,
-    ) -> Result<Step> {
-        let progress = self.with_context(async |cx| shipped.run(cx, max_rows, sink).await).await?;
-        if !matches!(progress, Progress::Done(_)) {
-            portal.state = PortalState::Shipped(shipped);
-        }
-        Ok(progress.into())
+        sink: &'a mut dyn RowSink,
+    ) -> BoxFuture<'a, Result<Step>> {
+        Box::pin(async move {
+            let progress = self.with_context(async |cx| shipped.run(cx, max_rows, sink).await).await?;
+            if !matches!(progress, Progress::Done(_)) {
+                portal.state = PortalState::Shipped(shipped);
+            }
+            Ok(progress.into())
+        })
     }
 }

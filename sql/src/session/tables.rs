@@ -12,6 +12,7 @@ use crate::exec::access::newest::{learn_members, may_miss_members};
 use crate::parse::Isolation;
 use crate::plan::Plan;
 use crate::shared::Phase;
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 impl Session {
@@ -33,21 +34,23 @@ impl Session {
     }
 
     /// Waits for the tables of a statement that was just analysed; the statement under their definitions after the wait.
-    pub async fn lock_analysed(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
-        while let Some(plan) = prepared.plan.clone() {
-            if self.must_lock(&plan) {
-                self.with_context(async |cx| wait_for_tables(cx, &plan).await).await?;
+    pub fn lock_analysed(&mut self, mut prepared: Arc<Prepared>) -> BoxFuture<'_, Result<Arc<Prepared>>> {
+        Box::pin(async move {
+            while let Some(plan) = prepared.plan.clone() {
+                if self.must_lock(&plan) {
+                    self.with_context(async |cx| wait_for_tables(cx, &plan).await).await?;
+                }
+                if !self.is_outdated(&plan) {
+                    break;
+                }
+                self.refresh_catalog()?;
+                prepared = Arc::new(self.analyse(prepared.statement.clone(), prepared.declared.clone())?);
+                if prepared.runs()?.locks.tables == plan.locks.tables {
+                    break;
+                }
             }
-            if !self.is_outdated(&plan) {
-                break;
-            }
-            self.refresh_catalog()?;
-            prepared = Arc::new(self.analyse(prepared.statement.clone(), prepared.declared.clone())?);
-            if prepared.runs()?.locks.tables == plan.locks.tables {
-                break;
-            }
-        }
-        Ok(prepared)
+            Ok(prepared)
+        })
     }
 
     fn is_outdated(&self, plan: &Plan) -> bool {
@@ -61,7 +64,7 @@ impl Session {
             self.enter_past(statement)?;
         }
         if self.txn.unsealed.is_some() {
-            Box::pin(self.seal_past()).await?;
+            self.seal_past().await?;
         }
         loop {
             let plan = prepared.runs()?;

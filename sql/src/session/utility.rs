@@ -27,6 +27,7 @@ use crate::privilege::member::{CHECKPOINT, has_rights_of};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, settings};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// What a session's statement leads to.
@@ -68,70 +69,76 @@ impl Session {
 
     /// Runs a statement of the session. All but the end of a transaction is boxed: the future would be as
     /// large as the largest of them.
-    pub(super) async fn utility(&mut self, prepared: Arc<Prepared>, params: Vec<Datum>) -> Result<Outcome> {
-        let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
-            return Err(SqlError::internal("a portal without a statement of the session"));
-        };
-        match &**statement {
-            SessionStatement::Begin { modes, start } => {
-                if let Some(moment) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {
-                    Box::pin(self.begin_past(modes, moment)).await?;
+    pub(super) fn utility(
+        &mut self,
+        prepared: Arc<Prepared>,
+        params: Vec<Datum>,
+    ) -> BoxFuture<'_, Result<Outcome>> {
+        Box::pin(async move {
+            let Some(whole @ Statement { body: Body::Session(statement), .. }) = &prepared.statement else {
+                return Err(SqlError::internal("a portal without a statement of the session"));
+            };
+            match &**statement {
+                SessionStatement::Begin { modes, start } => {
+                    if let Some(moment) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {
+                        Box::pin(self.begin_past(modes, moment)).await?;
+                    }
+                    done(self.begin(modes, *start)?)
                 }
-                done(self.begin(modes, *start)?)
+                SessionStatement::Commit { chain } => self.commit_block(*chain).await,
+                SessionStatement::Rollback { chain } => self.rollback_block(*chain),
+                SessionStatement::Savepoint(name) => self.savepoint(name),
+                SessionStatement::Release(name) => self.release(name),
+                SessionStatement::RollbackTo(name) => self.rollback_to(name),
+                SessionStatement::SetTransaction { modes, session } => self.set_transaction(modes, *session),
+                SessionStatement::PrepareTransaction(gid) => Box::pin(self.prepare_transaction(gid)).await,
+                SessionStatement::CommitPrepared(gid) => {
+                    Box::pin(self.finish_prepared(gid, Ending::Commit)).await
+                }
+                SessionStatement::RollbackPrepared(gid) => {
+                    Box::pin(self.finish_prepared(gid, Ending::Rollback)).await
+                }
+                SessionStatement::SetSnapshot(id) => self.import_snapshot(id),
+                SessionStatement::NotBuilt { what, takes } => {
+                    takes.as_ref().map_or(Ok(()), |right| self.require(right))?;
+                    Err(SqlError::not_built(what))
+                }
+                SessionStatement::SetConstraints { names, deferred } => {
+                    Box::pin(self.set_constraints(names.as_deref(), *deferred)).await
+                }
+                SessionStatement::Set { scope, name, values } => self.set(*scope, name, values.as_deref()),
+                SessionStatement::Reset { name } => self.reset(name.as_deref()),
+                SessionStatement::Show { name } => self.show(name.as_deref()),
+                SessionStatement::AlterSystem(alter) => Box::pin(self.alter_system(whole, alter)).await,
+                SessionStatement::Prepare { name, types, statement } => self.prepare(name, types, statement),
+                SessionStatement::Execute { name, args } => Box::pin(self.execute_prepared(name, args)).await,
+                SessionStatement::Deallocate { name } => self.deallocate(name.as_deref()),
+                SessionStatement::Declare { .. } => {
+                    Box::pin(self.declare(statement, &prepared.params, params)).await
+                }
+                SessionStatement::Fetch { name, direction, move_only } => {
+                    Box::pin(self.fetch(name, *direction, *move_only)).await
+                }
+                SessionStatement::Close { name } => self.close_cursor(name.as_deref()),
+                SessionStatement::Discard(what) => Box::pin(self.discard(*what)).await,
+                SessionStatement::Listen(channel) => self.listen(channel),
+                SessionStatement::Unlisten(channel) => self.unlisten(channel.as_deref()),
+                SessionStatement::Notify { channel, payload } => self.notify(channel, payload),
+                SessionStatement::LockTable(lock) => {
+                    self.txn.require_block("LOCK TABLE")?;
+                    let sees_newest = self.sees_newest();
+                    Box::pin(self.with_context(async |cx| utility::lock_tables(lock, sees_newest, cx).await))
+                        .await?;
+                    done("LOCK TABLE")
+                }
+                SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
+                // The raft log is durable at every commit: there is nothing to wait for.
+                SessionStatement::Checkpoint => self.checkpoint(),
+                SessionStatement::Vacuum { vacuum, analyze, tables } => {
+                    Box::pin(self.vacuum(*vacuum, *analyze, tables)).await
+                }
             }
-            SessionStatement::Commit { chain } => self.commit_block(*chain).await,
-            SessionStatement::Rollback { chain } => self.rollback_block(*chain),
-            SessionStatement::Savepoint(name) => self.savepoint(name),
-            SessionStatement::Release(name) => self.release(name),
-            SessionStatement::RollbackTo(name) => self.rollback_to(name),
-            SessionStatement::SetTransaction { modes, session } => self.set_transaction(modes, *session),
-            SessionStatement::PrepareTransaction(gid) => Box::pin(self.prepare_transaction(gid)).await,
-            SessionStatement::CommitPrepared(gid) => {
-                Box::pin(self.finish_prepared(gid, Ending::Commit)).await
-            }
-            SessionStatement::RollbackPrepared(gid) => {
-                Box::pin(self.finish_prepared(gid, Ending::Rollback)).await
-            }
-            SessionStatement::SetSnapshot(id) => self.import_snapshot(id),
-            SessionStatement::NotBuilt { what, takes } => {
-                takes.as_ref().map_or(Ok(()), |right| self.require(right))?;
-                Err(SqlError::not_built(what))
-            }
-            SessionStatement::SetConstraints { names, deferred } => {
-                Box::pin(self.set_constraints(names.as_deref(), *deferred)).await
-            }
-            SessionStatement::Set { scope, name, values } => self.set(*scope, name, values.as_deref()),
-            SessionStatement::Reset { name } => self.reset(name.as_deref()),
-            SessionStatement::Show { name } => self.show(name.as_deref()),
-            SessionStatement::AlterSystem(alter) => Box::pin(self.alter_system(whole, alter)).await,
-            SessionStatement::Prepare { name, types, statement } => self.prepare(name, types, statement),
-            SessionStatement::Execute { name, args } => Box::pin(self.execute_prepared(name, args)).await,
-            SessionStatement::Deallocate { name } => self.deallocate(name.as_deref()),
-            SessionStatement::Declare { .. } => {
-                Box::pin(self.declare(statement, &prepared.params, params)).await
-            }
-            SessionStatement::Fetch { name, direction, move_only } => {
-                Box::pin(self.fetch(name, *direction, *move_only)).await
-            }
-            SessionStatement::Close { name } => self.close_cursor(name.as_deref()),
-            SessionStatement::Discard(what) => Box::pin(self.discard(*what)).await,
-            SessionStatement::Listen(channel) => self.listen(channel),
-            SessionStatement::Unlisten(channel) => self.unlisten(channel.as_deref()),
-            SessionStatement::Notify { channel, payload } => self.notify(channel, payload),
-            SessionStatement::LockTable(lock) => {
-                self.txn.require_block("LOCK TABLE")?;
-                let sees_newest = self.sees_newest();
-                Box::pin(self.with_context(async |cx| utility::lock_tables(lock, sees_newest, cx).await))
-                    .await?;
-                done("LOCK TABLE")
-            }
-            SessionStatement::Backup(backup) => Box::pin(self.backup(whole, backup)).await,
-            // The raft log is durable at every commit: there is nothing to wait for.
-            SessionStatement::Checkpoint => self.checkpoint(),
-            SessionStatement::Vacuum { vacuum, analyze, tables } => {
-                Box::pin(self.vacuum(*vacuum, *analyze, tables)).await
-            }
-        }
+        })
     }
 
     async fn set_constraints(&mut self, names: Option<&[Vec<String>]>, deferred: bool) -> Result<Outcome> {

@@ -3,21 +3,25 @@
 
 use crate::catalog::store::system_key;
 use crate::{Result, SqlError, SqlState, txn_error};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::{TxnDb, TxnOptions};
 
 const ROW: &str = "mock-secret";
 
 /// Made at its first use. For the beginning of a lease, when nobody else asks.
-pub async fn mock_secret(db: &Arc<TxnDb>) -> Result<[u8; 32]> {
-    let key = system_key(ROW);
-    if let Some(row) = db.view(db.snapshot_ts()).get(&key).await.map_err(txn_error)? {
-        let damaged = |_| SqlError::new(SqlState::DATA_CORRUPTED, "the secret of log-ins has a wrong length");
-        return row[..].try_into().map_err(damaged);
-    }
-    let (secret, mut txn) = (rand::random::<[u8; 32]>(), db.begin(TxnOptions::default()));
-    txn.start_statement();
-    txn.insert(key, secret.to_vec().into(), 0);
-    txn.commit().await.map_err(txn_error)?;
-    Ok(secret)
+pub fn mock_secret(db: &Arc<TxnDb>) -> BoxFuture<'_, Result<[u8; 32]>> {
+    Box::pin(async move {
+        let key = system_key(ROW);
+        if let Some(row) = db.view(db.snapshot_ts()).get(&key).await.map_err(txn_error)? {
+            let damaged =
+                |_| SqlError::new(SqlState::DATA_CORRUPTED, "the secret of log-ins has a wrong length");
+            return row[..].try_into().map_err(damaged);
+        }
+        let (secret, mut txn) = (rand::random::<[u8; 32]>(), db.begin(TxnOptions::default()));
+        txn.start_statement();
+        txn.insert(key, secret.to_vec().into(), 0);
+        txn.commit().await.map_err(txn_error)?;
+        Ok(secret)
+    })
 }

@@ -13,6 +13,7 @@ use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
 use crate::session::run;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
+use futures::future::BoxFuture;
 use std::pin::pin;
 use std::sync::Arc;
 
@@ -122,16 +123,18 @@ impl Session {
     }
 
     /// Goes on with a FETCH of a cursor that only moves forward.
-    pub(in crate::session) async fn fetch_forward(
-        &mut self,
-        fetch: &mut Fetch,
+    pub(in crate::session) fn fetch_forward<'a>(
+        &'a mut self,
+        fetch: &'a mut Fetch,
         max_rows: Option<u64>,
-        sink: &mut dyn RowSink,
-    ) -> Result<Step> {
-        let mut cursor = Cursor::take(&self.info.kept, &fetch.cursor)?;
-        let result = self.fetch_rows(&mut cursor, fetch, max_rows, sink).await;
-        cursor.bring_back(&self.info.kept);
-        result
+        sink: &'a mut dyn RowSink,
+    ) -> BoxFuture<'a, Result<Step>> {
+        Box::pin(async move {
+            let mut cursor = Cursor::take(&self.info.kept, &fetch.cursor)?;
+            let result = self.fetch_rows(&mut cursor, fetch, max_rows, sink).await;
+            cursor.bring_back(&self.info.kept);
+            result
+        })
     }
 
     /// Moves a cursor on, and does what the functions of its query ask of the session.

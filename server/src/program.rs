@@ -1,0 +1,99 @@
+//! The program: what each command does.
+
+use crate::cli::{Cli, Command, Demo};
+use crate::config::Options;
+use crate::start::{self, StartError};
+use crate::{backups, machine, manual, operate, recover};
+use clap::Parser;
+use std::io::Write;
+use std::time::Duration;
+
+/// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
+/// one, and none may wait for another's.
+const MOST_THREADS: usize = 300_000;
+/// How long the end waits for such threads: one may hang on a mounted folder of backups.
+const LAST_THREADS: Duration = Duration::from_secs(10);
+
+/// Runs the command on the command line, then exits the process.
+pub fn run() -> ! {
+    let result = match Cli::parse().command {
+        Command::Start(options) => start(*options),
+        Command::Demo(options) => demo(*options),
+        Command::Node(command) => block_on(operate::node(command)),
+        Command::Cluster(command) => block_on(operate::cluster(command)),
+        Command::Backup(command) => block_on(backups::commands::run(command)),
+        Command::Restore(options) => block_on(backups::restore::run(options)),
+        Command::Recover(options) => block_on(async { recover::run(&options) }),
+        Command::Completions { shell } => print(&manual::completions(shell)),
+        Command::ManPages { dir } => manual::write_pages(&dir),
+        Command::Version => print(
+            concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n").as_bytes(),
+        ),
+    };
+    let _ = std::io::stdout().flush();
+    match result {
+        Ok(()) => machine::exit(0),
+        Err(message) => {
+            let _ = writeln!(std::io::stderr(), "phantomdb: {message}");
+            machine::exit(1)
+        }
+    }
+}
+
+fn print(text: &[u8]) -> Result<(), String> {
+    std::io::stdout().write_all(text).map_err(|error| error.to_string())
+}
+
+fn start(options: Options) -> Result<(), String> {
+    block_on(start::run(options))
+}
+
+fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), String> {
+    machine::keep_files_private();
+    machine::raise_file_limit().map_err(|error| format!("cannot raise the limit of open files: {error}"))?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_stack_size(sql::resources::STACK)
+        .max_blocking_threads(MOST_THREADS)
+        .build()
+        .map_err(|error| format!("cannot start the runtime: {error}"))?;
+    let served = runtime.block_on(serve);
+    runtime.shutdown_timeout(LAST_THREADS);
+    crate::telemetry::flush();
+    served.map_err(|error| error.to_string())
+}
+
+/// A server in a directory of its own, removed at the end.
+fn demo(demo: Demo) -> Result<(), String> {
+    let mut options = demo.options;
+    if options.rpc_addr.is_some() || options.advertise_addr.is_some() || options.join.is_some() {
+        return Err("a demo joins no cluster; for one of its own, use --nodes 3".to_owned());
+    }
+    if options.data_dir.is_some() {
+        return Err("a demo has a directory of its own; to keep data, use phantomdb start".to_owned());
+    }
+    let dir = tempfile::Builder::new().prefix("phantomdb-demo-").tempdir();
+    let dir = dir.map_err(|error| format!("cannot make a temporary directory: {error}"))?;
+    options.data_dir = Some(dir.path().to_owned());
+    if options.config.is_none() {
+        any_free_port(&mut options.sql_addr, "127.0.0.1:5432");
+        any_free_port(&mut options.http_addr, "127.0.0.1:8080");
+        // The definitions of the sample data would fill the first screen.
+        options.log.get_or_insert_with(|| "info,audit=off".to_owned());
+    }
+    let result = match demo.nodes {
+        1 => block_on(start::run_demo(options, !demo.no_load)),
+        nodes => block_on(crate::demo::nodes::run(options, nodes, !demo.no_load)),
+    };
+    let path = dir.path().to_owned();
+    let removed = dir.close();
+    result?;
+    removed.map_err(|error| format!("cannot remove {}: {error}", path.display()))
+}
+
+/// Another port when the usual one is taken and nobody asked for it.
+fn any_free_port(address: &mut Option<String>, usual: &str) {
+    if address.is_none() && std::net::TcpListener::bind(usual).is_err() {
+        *address = Some("127.0.0.1:0".to_owned());
+    }
+}
