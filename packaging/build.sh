@@ -11,7 +11,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 binary=$(realpath "$1")
 mkdir -p "$2"
 out=$(realpath "$2")
-version=$("$binary" --version | cut -d' ' -f2)
+version=$("$binary" --version | cut -d' ' -f2 | cut -d+ -f1)
 name=phantomdb-$version-linux-$(uname -m)
 architecture=$(dpkg --print-architecture)
 deb=phantomdb_${version}_$architecture.deb

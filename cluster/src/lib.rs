@@ -21,6 +21,7 @@
 //! replicated under `keys`; its `descriptor` tells its span and replicas. `ranges` finds the range of a key;
 //! ranges of tables split (`driver::split`, at a key that `split` chooses). `env` is the clock, `limits` every bound.
 //! `metrics` and `latency` count what has happened.
+//! `version` identifies the build.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
 
@@ -42,6 +43,7 @@ pub mod ranges;
 pub mod snapshot;
 pub mod transport;
 pub mod tso;
+pub mod version;
 
 mod command;
 mod group;

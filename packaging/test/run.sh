@@ -7,7 +7,7 @@ set -eu
 : "${2:?usage: run.sh PATH-OF-PHANTOMDB FOLDER [OLDER]}"
 [ "$(id -u)" -eq 0 ] || { echo "test-package: needs root" >&2; exit 1; }
 here=$(cd "$(dirname "$0")" && pwd)
-version=$("$1" --version | cut -d' ' -f2)
+version=$("$1" --version | cut -d' ' -f2 | cut -d+ -f1)
 older=${3:-}
 # Not /tmp, which may be mounted without devices.
 work=$(mktemp -d /var/tmp/phantomdb-package-XXXXXX)

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 /// A PostgreSQL-compatible distributed database.
 #[derive(Parser)]
-#[command(name = "phantomdb", version)]
+#[command(name = "phantomdb", version = cluster::version::full())]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Command,

@@ -112,7 +112,7 @@ async fn enter(
         Some((host, _)) => format!("{host}:{}", ports.sql.port()),
         None => ports.sql.to_string(),
     };
-    let (version, knows) = (store::VERSION.to_owned(), store::known().map(str::to_owned).collect());
+    let (version, knows) = (cluster::version::full().to_owned(), store::known().map(str::to_owned).collect());
     let entrance = Entrance {
         dir: dir.to_owned(),
         has_data: dir.join(LOG).try_exists()?,

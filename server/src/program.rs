@@ -26,9 +26,9 @@ pub fn run() -> ! {
         Command::Recover(options) => block_on(async { recover::run(&options) }),
         Command::Completions { shell } => print(&manual::completions(shell)),
         Command::ManPages { dir } => manual::write_pages(&dir),
-        Command::Version => print(
-            concat!("phantomdb ", env!("CARGO_PKG_VERSION"), " (PostgreSQL 15 compatible)\n").as_bytes(),
-        ),
+        Command::Version => {
+            print(format!("phantomdb {} (PostgreSQL 15 compatible)\n", cluster::version::full()).as_bytes())
+        }
     };
     let _ = std::io::stdout().flush();
     match result {

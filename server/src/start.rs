@@ -156,7 +156,7 @@ impl Server {
         };
         let mut text = format!(
             "PhantomDB {}\n  SQL         {}\n  HTTP        http://{}\n  data        {}\n  connect     postgresql://postgres{password}@{}/postgres?{mode}\n",
-            env!("CARGO_PKG_VERSION"),
+            cluster::version::full(),
             self.sql_addr,
             self.http_addr,
             config.data_dir.display(),

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use storage::vfs::{RealVfs, Vfs, read_file, replace_file};
 
 const WORD: &str = "phantomdb-store";
-pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The directory is a member's. A build that does not know that would take it for the whole database.
 pub(crate) const CLUSTER: &str = "cluster";
 pub(crate) const RESTORING: &str = "RESTORING";

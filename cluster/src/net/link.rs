@@ -204,7 +204,7 @@ impl Link {
             },
             (Dialer::Guest(_), _) => Caller::Guest { proof: vec![] },
         };
-        wire::write_json(self, &Hello { version: env!("CARGO_PKG_VERSION").to_owned(), purpose, caller })
+        wire::write_json(self, &Hello { version: crate::version::full().to_owned(), purpose, caller })
             .await?;
         let proof = wire::read_json::<Welcome>(self).await??;
         match (dialer, &*self) {

@@ -62,6 +62,7 @@ impl Net {
         wire::write_json(&mut link, &welcome).await?;
         welcome?;
         if let Caller::Node { id, address, .. } = &hello.caller {
+            tracing::debug!(node = id.0, version = ?hello.version, "accepted a connection from a node");
             self.addresses.lock().insert(*id, address.clone());
         }
         Ok((link, hello))

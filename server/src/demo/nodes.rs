@@ -206,7 +206,7 @@ impl Demo {
     fn status_block(&self, password: Option<&str>, data: &str) -> String {
         let (password, mode) =
             password.map_or((String::new(), "disable"), |password| (format!(":{password}"), "require"));
-        let mut text = format!("PhantomDB {}, {} nodes\n", env!("CARGO_PKG_VERSION"), self.members.len());
+        let mut text = format!("PhantomDB {}, {} nodes\n", cluster::version::full(), self.members.len());
         for (member, id) in self.members.iter().zip(1..) {
             text += &format!(
                 "  node {id}      SQL {}  HTTP http://{}  rpc {}\n",

@@ -1,7 +1,7 @@
 //! The cluster as SQL sees it: rows for its views, followers for its reads, and what may be written yet.
 
 use crate::node::Node;
-use crate::store::{self, Store};
+use crate::store::Store;
 use cluster::NodeId;
 use cluster::NodeStatus;
 use cluster::descriptor::Role;
@@ -109,7 +109,7 @@ fn node_row(status: NodeStatus) -> NodeRow {
         live: status.live.unwrap_or(false),
         lag: status.lag,
         is_caught_up: status.caught_up == Some(true),
-        version: told(status.version).or_else(|| Some(store::VERSION.to_owned())),
+        version: told(status.version).or_else(|| Some(cluster::version::full().to_owned())),
         clock_offset_ms: status.clock_offset_ms,
     }
 }

@@ -126,3 +126,14 @@ fn completions_and_man_pages_know_the_options() {
     assert!(page("phantomdb-node-drain.1").contains("join\\-token"));
     assert!(run(dir.path(), &["man-pages", "man1/phantomdb.1"]).unwrap_err().contains("cannot write to"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_line_and_pg_nodes_show_the_same_build() {
+    let (server, dir) = Server::insecure();
+    let version = value(&server.client().await, "SELECT version FROM pg_nodes").await;
+    let commit = std::env::var("PHANTOMDB_BUILD_COMMIT").unwrap_or_default();
+    assert_eq!(version.split_once('+').unwrap_or((&version, "")), (env!("CARGO_PKG_VERSION"), &*commit));
+    assert_eq!(run(dir.path(), &["--version"]), Ok(format!("phantomdb {version}\n")));
+    assert!(run(dir.path(), &["version"]).unwrap().contains(&version));
+    server.stop();
+}

@@ -14,9 +14,6 @@ use storage::Ts;
 use storage::engine::{ApplyState, RangeId};
 use txn::Fence;
 
-/// Another version may answer otherwise, or not know all of a definition.
-pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
-
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Request {
@@ -83,8 +80,10 @@ impl Request {
     /// With the values of its parameters.
     pub(super) fn read(mut body: Bytes) -> Result<(Request, Vec<Datum>)> {
         let request: Request = wire::from_json(&wire::take_part(&mut body)?)?;
-        if request.version != VERSION {
-            return Err(broken(format!("the leader has version {}, this node {VERSION}", request.version)));
+        // Another build may return other results, or not understand the whole catalog.
+        let own = cluster::version::full();
+        if request.version != own {
+            return Err(broken(format!("the leader has version {}, this node {own}", request.version)));
         }
         let values = wire::take_values(&mut body, request.params.len())?;
         Ok((request, values))

@@ -1,6 +1,6 @@
 //! The leader's end: a query goes to a follower, and its rows to the session's sink.
 
-use super::request::{Context, Request, Snapshot, Transaction, VERSION};
+use super::request::{Context, Request, Snapshot, Transaction};
 use super::wire::{self, Inbox, broken};
 use crate::catalog::TableDescriptor;
 use crate::error::Notice;
@@ -135,7 +135,7 @@ fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Req
     let version = plan.catalog.version;
     let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.fence.ts } else { version };
     Request {
-        version: VERSION.to_owned(),
+        version: cluster::version::full().to_owned(),
         context: Context::of(cx.info, &plan.catalog, settings),
         text: statement.text[statement.range.clone()].to_owned(),
         params: plan.params.clone(),

@@ -20,7 +20,7 @@ const DEFAULTS: [(&str, &str); 17] = [
     ("max_connections", "1000"),
     ("max_prepared_transactions", "1000"),
     ("server_encoding", "UTF8"),
-    ("server_version", "15.18 (PhantomDB 0.1.0)"),
+    ("server_version", concat!("15.18 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")")),
     ("ssl_cert_file", ""),
     ("ssl_key_file", ""),
     ("ssl_library", "rustls"),
