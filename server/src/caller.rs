@@ -1,107 +1,103 @@
-//! Other systems, as steps of sagas reach them: HTTP/1.1 to the addresses of `saga-urls`, with connections that are kept.
+//! The HTTP client for saga steps. It connects only to the URLs in `saga-urls`: it follows no redirect and uses no proxy.
+//! The saga runner enforces a step's timeout by dropping the call.
 
-use crate::config::Url;
-use futures::FutureExt;
+use crate::config::{Config, ConfigError, saga_headers};
+use axum::http::uri::PathAndQuery;
 use futures::future::BoxFuture;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::{Bytes, Incoming};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{CONTENT_TYPE, HOST};
-use hyper_util::rt::TokioIo;
-use parking_lot::Mutex;
+use parking_lot::RwLock;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use reqwest::{Certificate, Client, Url, redirect};
 use sql::saga::call::{CallError, Caller, Request, Response};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::Arc;
-use tokio::net::TcpStream;
 
-/// Bytes of an answer; a longer one counts as unheard.
-const LONGEST_ANSWER: usize = 1 << 20;
-/// Connections that wait for the next request, of each system.
-const MOST_RESTING: usize = 64;
+/// A longer response body leaves the outcome of the call unknown.
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+/// Per host.
+const MAX_IDLE_CONNECTIONS: usize = 64;
 
-type Connection = SendRequest<Full<Bytes>>;
+pub(crate) struct HttpCaller(RwLock<Arc<SagaTargets>>);
 
-pub(crate) struct HttpCaller(Arc<Systems>);
-
-struct Systems {
+/// The services that sagas may call, by name.
+pub(crate) struct SagaTargets {
+    client: Client,
     urls: BTreeMap<String, Url>,
-    /// By address.
-    resting: Mutex<HashMap<String, Vec<Connection>>>,
+    headers: BTreeMap<String, HeaderMap>,
 }
 
 impl HttpCaller {
-    pub(crate) fn new(urls: &BTreeMap<String, Url>) -> HttpCaller {
-        HttpCaller(Arc::new(Systems { urls: urls.clone(), resting: Mutex::default() }))
+    pub(crate) fn new(targets: SagaTargets) -> HttpCaller {
+        HttpCaller(RwLock::new(Arc::new(targets)))
+    }
+
+    /// Calls in flight finish with the previous targets.
+    pub(crate) fn set_targets(&self, targets: SagaTargets) {
+        *self.0.write() = Arc::new(targets);
     }
 }
 
 impl Caller for HttpCaller {
     fn post(&self, request: Request) -> BoxFuture<'static, Result<Response, CallError>> {
-        let systems = self.0.clone();
-        async move { systems.post(&request).await }.boxed()
+        let targets = self.0.read().clone();
+        Box::pin(async move { targets.post(request).await })
     }
 }
 
-impl Systems {
-    async fn post(&self, request: &Request) -> Result<Response, CallError> {
-        let url = self.urls.get(&request.target).ok_or_else(|| {
+impl SagaTargets {
+    /// Reads the certificate authorities and the headers file.
+    pub(crate) fn load(config: &Config) -> Result<SagaTargets, ConfigError> {
+        let subject = if config.saga_tls_ca.is_some() { "saga-tls-ca" } else { "saga-urls" };
+        let client =
+            client(config).map_err(|error| ConfigError(format!("{subject}: {}", root_cause(&*error))))?;
+        Ok(SagaTargets { client, urls: config.saga_urls.clone(), headers: saga_headers::load(config)? })
+    }
+
+    async fn post(&self, request: Request) -> Result<Response, CallError> {
+        let base = self.urls.get(&request.target).ok_or_else(|| {
             let message = format!("the target \"{}\" is not among the server's saga-urls", request.target);
             CallError::Refused(message)
         })?;
-        let message = self.message(url, request)?;
-        let mut connection = self.connection(url).await?;
-        let answered = connection.send_request(message).await;
-        let (parts, body) = answered.map_err(|error| unheard(&error))?.into_parts();
-        let body = read(body).await?;
-        self.keep(url, connection);
-        Ok(Response { status: parts.status.as_u16(), body })
-    }
-
-    fn message(&self, url: &Url, request: &Request) -> Result<hyper::Request<Full<Bytes>>, CallError> {
-        if has_parent_segment(&request.path) {
-            let message = format!("the path \"{}\" must not contain a \"..\" segment", request.path);
-            return Err(CallError::Refused(message));
+        let mut headers = self.headers.get(&request.target).cloned().unwrap_or_default();
+        headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static("application/json"));
+        let post = self.client.post(url_below(base, &request.path)?).headers(headers);
+        let post =
+            post.header(saga_headers::IDEMPOTENCY_KEY, request.key).body(request.body.unwrap_or_default());
+        let response = post.send().await.map_err(|error| call_error(base, error))?;
+        let status = response.status();
+        let mut body = read_body(base, response).await?;
+        if let Some(headers) = self.headers.get(&request.target).filter(|_| !status.is_success()) {
+            body = saga_headers::redact(body, headers);
         }
-        let slash = if request.path.starts_with('/') { "" } else { "/" };
-        let body = request.body.clone().unwrap_or_default();
-        hyper::Request::post(format!("{}{slash}{}", url.path, request.path))
-            .header(HOST, &url.authority)
-            .header(CONTENT_TYPE, "application/json")
-            .header("Idempotency-Key", &request.key)
-            .body(Full::new(Bytes::from(body)))
-            .map_err(|error| CallError::Refused(format!("the path \"{}\": {error}", request.path)))
+        Ok(Response { status: status.as_u16(), body })
     }
+}
 
-    /// One that is open, or a new one.
-    async fn connection(&self, url: &Url) -> Result<Connection, CallError> {
-        loop {
-            let resting = self.resting.lock().get_mut(&url.authority).and_then(Vec::pop);
-            let Some(mut resting) = resting else { break };
-            if resting.ready().await.is_ok() {
-                return Ok(resting);
-            }
-        }
-        let not_sent = |error: String| CallError::NotSent(format!("{}: {error}", url.authority));
-        let socket = TcpStream::connect(&url.authority).await.map_err(|error| not_sent(error.to_string()))?;
-        // A request is one small packet.
-        socket.set_nodelay(true).map_err(|error| not_sent(error.to_string()))?;
-        let opened = handshake(TokioIo::new(socket)).await;
-        let (connection, driver) = opened.map_err(|error| not_sent(error.to_string()))?;
-        tokio::spawn(async move {
-            if let Err(error) = driver.await {
-                tracing::debug!(%error, "a connection of sagas ended");
-            }
-        });
-        Ok(connection)
-    }
-
-    fn keep(&self, url: &Url, connection: Connection) {
-        let mut all = self.resting.lock();
-        let resting = all.entry(url.authority.clone()).or_default();
-        if resting.len() < MOST_RESTING && !connection.is_closed() {
-            resting.push(connection);
+fn client(config: &Config) -> Result<Client, Box<dyn Error>> {
+    let mut builder = Client::builder()
+        .redirect(redirect::Policy::none())
+        .no_proxy()
+        .http1_only()
+        .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
+        .tls_built_in_root_certs(config.saga_urls.values().any(|url| url.scheme() == "https"));
+    if let Some(file) = &config.saga_tls_ca {
+        for authority in crate::tls::certificates(file)? {
+            builder = builder.add_root_certificate(Certificate::from_der(&authority)?);
         }
     }
+    Ok(builder.build()?)
+}
+
+/// Appends a step's path to the configured URL, and rejects a path that could leave it.
+fn url_below(base: &Url, path: &str) -> Result<Url, CallError> {
+    if has_parent_segment(path) {
+        return Err(CallError::Refused(format!("the path \"{path}\" must not contain a \"..\" segment")));
+    }
+    let invalid = |error: &dyn Error| CallError::Refused(format!("the path \"{path}\": {error}"));
+    // `Url` would read a backslash as a slash, and drop the tabs and line breaks that `PathAndQuery` rejects.
+    let absolute = format!("/{}", path.strip_prefix('/').unwrap_or(path).replace('\\', "%5C"));
+    let checked: PathAndQuery = absolute.parse().map_err(|error| invalid(&error))?;
+    Url::parse(&format!("{}{checked}", base.as_str().trim_end_matches('/'))).map_err(|error| invalid(&error))
 }
 
 /// Whether a server or proxy could read a segment of the path as `..`. Some decode escapes more than once, take a
@@ -127,17 +123,32 @@ fn fully_decoded(path: &str) -> Vec<u8> {
     decoded
 }
 
-async fn read(body: Incoming) -> Result<String, CallError> {
-    let body = Limited::new(body, LONGEST_ANSWER).collect().await;
-    let body = body.map_err(|error| CallError::Unheard(format!("the answer broke off: {error}")))?;
-    Ok(String::from_utf8_lossy(&body.to_bytes()).into_owned())
+async fn read_body(base: &Url, mut response: reqwest::Response) -> Result<String, CallError> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(|error| call_error(base, error))? {
+        if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
+            return Err(CallError::Unheard(format!(
+                "the response is longer than {MAX_RESPONSE_BYTES} bytes"
+            )));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
-/// A request that hyper had not begun to send did not go out.
-fn unheard(error: &hyper::Error) -> CallError {
-    if error.is_canceled() {
-        CallError::NotSent("the connection was closed before the request".to_owned())
+/// Names the host only: the path of a webhook can be a secret.
+fn call_error(base: &Url, error: reqwest::Error) -> CallError {
+    let error = error.without_url();
+    let message = format!("{}: {}", base.authority(), root_cause(&error));
+    if error.is_builder() {
+        CallError::Refused(message)
+    } else if error.is_connect() {
+        CallError::NotSent(message)
     } else {
-        CallError::Unheard(format!("no answer: {error}"))
+        CallError::Unheard(format!("no complete response from {message}"))
     }
+}
+
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }

@@ -1,15 +1,18 @@
 //! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value. `cluster` has the
 //! part that a node needs to be one of several, `password` the first password; `file` reads the file.
+//! `saga_headers` reads the HTTP headers of saga calls.
 
 mod cluster;
 mod defaults;
 mod file;
 mod password;
+pub(crate) mod saga_headers;
 
 pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
 pub use self::password::Password;
 use crate::{machine, telemetry};
+use reqwest::Url;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -84,8 +87,14 @@ pub struct Options {
     #[arg(long, env = "PHANTOMDB_RANGE_SIZE", value_name = "SIZE")]
     pub range_size: Option<String>,
     /// HTTP services that steps of sagas may call, by the names that http_post takes [default: none]
-    #[arg(long, env = "PHANTOMDB_SAGA_URLS", value_name = "NAME=http://HOST[:PORT][/PATH],..")]
+    #[arg(long, env = "PHANTOMDB_SAGA_URLS", value_name = "NAME=http[s]://HOST[:PORT][/PATH],..")]
     pub saga_urls: Option<String>,
+    /// PEM file of certificate authorities that saga calls trust in addition to the system's
+    #[arg(long, env = "PHANTOMDB_SAGA_TLS_CA", value_name = "FILE")]
+    pub saga_tls_ca: Option<PathBuf>,
+    /// TOML file of HTTP headers for saga calls, with one table per name in --saga-urls
+    #[arg(long, env = "PHANTOMDB_SAGA_HEADERS_FILE", value_name = "FILE")]
+    pub saga_headers_file: Option<PathBuf>,
     /// Maximum number of client connections [default: 1000]
     #[arg(long, env = "PHANTOMDB_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -137,15 +146,6 @@ pub struct Options {
 /// As in PostgreSQL; fewer where there are not so many.
 const RESERVED_CONNECTIONS: usize = 3;
 
-/// The address of another system.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Url {
-    /// `host:port`.
-    pub authority: String,
-    /// What stands before the path of every request: empty, or `/…` without a slash at its end.
-    pub path: String,
-}
-
 /// The checked configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -165,6 +165,10 @@ pub struct Config {
     pub range_size: Option<u64>,
     /// Where steps of sagas may call.
     pub saga_urls: BTreeMap<String, Url>,
+    /// Additional certificate authorities for saga calls.
+    pub saga_tls_ca: Option<PathBuf>,
+    /// HTTP headers for saga calls, by target.
+    pub saga_headers_file: Option<PathBuf>,
     pub max_connections: usize,
     /// Of them, those that only superusers get.
     pub reserved_connections: usize,
@@ -226,6 +230,8 @@ impl Options {
             btree_gc_ttl: self.btree_gc_ttl.or(file.btree_gc_ttl),
             range_size: self.range_size.or(file.range_size),
             saga_urls: self.saga_urls.or(file.saga_urls),
+            saga_tls_ca: self.saga_tls_ca.or(file.saga_tls_ca),
+            saga_headers_file: self.saga_headers_file.or(file.saga_headers_file),
             max_connections: self.max_connections.or(file.max_connections),
             superuser_reserved_connections: self
                 .superuser_reserved_connections
@@ -294,6 +300,8 @@ impl Options {
             btree_gc_ttl: gc_ttl("btree-gc-ttl", self.btree_gc_ttl.as_deref().unwrap_or("10s"))?,
             range_size: self.range_size.as_deref().map(range_size).transpose()?,
             saga_urls: urls(self.saga_urls.as_deref().unwrap_or_default())?,
+            saga_tls_ca: self.saga_tls_ca,
+            saga_headers_file: self.saga_headers_file,
             max_connections,
             reserved_connections,
             authentication_timeout: authentication_timeout(
@@ -343,26 +351,21 @@ fn range_size(text: &str) -> Result<u64, ConfigError> {
     })
 }
 
-/// `name=http://host:port/path` with commas in between.
+/// Parses `name=URL,..`. Errors do not quote a URL, which may contain a password.
 fn urls(text: &str) -> Result<BTreeMap<String, Url>, ConfigError> {
     let mut all = BTreeMap::new();
-    for pair in text.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
-        let bad =
-            || ConfigError(format!("saga-urls: \"{pair}\" is not of the form name=http://host:port/path"));
-        let (name, url) = pair.split_once('=').ok_or_else(bad)?;
-        if url.starts_with("https://") {
-            return wrong(format!("saga-urls: {name}: https is not supported yet (docs/limits.md)"));
-        }
-        let rest = url.strip_prefix("http://").ok_or_else(bad)?;
-        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
-        if name.is_empty() || host.is_empty() || host.contains('@') || (authority.contains(':') && !has_port)
-        {
+    for (number, pair) in (1..).zip(text.split(',').map(str::trim).filter(|pair| !pair.is_empty())) {
+        let bad = || {
+            ConfigError(format!("saga-urls: entry {number} is not of the form name=http[s]://host:port/path"))
+        };
+        let (name, url) = pair.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or_else(bad)?;
+        if !matches!(url.split_once("://"), Some(("http" | "https", rest)) if !rest.starts_with('/')) {
             return Err(bad());
         }
-        let authority = if has_port { authority.to_owned() } else { format!("{authority}:80") };
-        let url = Url { authority, path: path.trim_end_matches('/').to_owned() };
+        let url = Url::parse(url).map_err(|_| bad())?;
+        if url.authority().contains('@') {
+            return wrong(format!("saga-urls: {name}: put credentials into saga-headers-file"));
+        }
         if all.insert(name.to_owned(), url).is_some() {
             return wrong(format!("saga-urls: \"{name}\" has two addresses"));
         }
@@ -433,19 +436,21 @@ mod tests {
 
     #[test]
     fn other_systems_have_names_and_plain_addresses() {
-        let all = urls("psp=http://10.0.0.1:8000/v1/, mail=http://mail.local").unwrap();
-        assert_eq!(all["psp"], Url { authority: "10.0.0.1:8000".into(), path: "/v1".into() });
-        assert_eq!(all["mail"], Url { authority: "mail.local:80".into(), path: String::new() });
+        let all = urls("psp=http://10.0.0.1:8000/v1/, mail=https://mail.local").unwrap();
+        assert_eq!(all["psp"].as_str(), "http://10.0.0.1:8000/v1/");
+        assert_eq!(all["mail"].as_str(), "https://mail.local/");
         for bad in [
             "psp",
             "psp=ftp://x",
             "=http://x",
             "a=http://",
             "a=http://x:y",
-            "a=https://x",
+            "a=http:///x",
+            "a=https://ann:hunter2@x",
+            "https://ann:hunter2@x",
             "a=http://x,a=http://y",
         ] {
-            assert!(urls(bad).is_err(), "{bad}");
+            assert!(!urls(bad).unwrap_err().0.contains("hunter2"), "{bad}");
         }
     }
 

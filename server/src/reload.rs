@@ -1,9 +1,10 @@
 //! The configuration while the server runs: SIGHUP and `pg_reload_conf()` read it again.
 //!
-//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and the files that they name take effect for what comes after;
+//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and sagas and the files that they name take effect for what comes after;
 //! everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has stored is in
 //! no file, and takes effect all the same.
 
+use crate::caller::SagaTargets;
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::pgwire::Welcome;
 use crate::start::Server;
@@ -38,10 +39,15 @@ impl Server {
             tls_files: read.tls_files.clone(),
             tls_client_ca: read.tls_client_ca.clone(),
             hba_file: read.hba_file.clone(),
+            saga_urls: read.saga_urls.clone(),
+            saga_tls_ca: read.saga_tls_ca.clone(),
+            saga_headers_file: read.saga_headers_file.clone(),
             ..self.config.clone()
         };
         let welcome = welcome(&next)?;
+        let saga_targets = SagaTargets::load(&next)?;
         telemetry::refilter(&next.log)?;
+        self.shared.role.saga_client.set_targets(saga_targets);
         *self.shared.welcome.write() = Arc::new(welcome);
         self.shared.role.configure(shown(&next));
         for name in needs_start(&self.read, &read) {
@@ -104,7 +110,6 @@ fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
         ("gc-ttl", old.gc_ttl == new.gc_ttl),
         ("btree-gc-ttl", old.btree_gc_ttl == new.btree_gc_ttl),
         ("range-size", old.range_size == new.range_size),
-        ("saga-urls", old.saga_urls == new.saga_urls),
         ("max-connections", old.max_connections == new.max_connections),
         ("superuser-reserved-connections", old.reserved_connections == new.reserved_connections),
         ("insecure", old.authentication == new.authentication),

@@ -11,6 +11,7 @@ mod leading;
 mod resumption;
 mod view;
 
+use crate::caller::{HttpCaller, SagaTargets};
 use crate::config::Config;
 use crate::node::Node;
 use cluster::members::MemberState;
@@ -45,6 +46,7 @@ pub(crate) enum Serving {
 pub(crate) struct Role {
     pub(crate) node: Node,
     pub(crate) config: Config,
+    pub(crate) saga_client: Arc<HttpCaller>,
     /// What sessions show of the configuration.
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
@@ -62,10 +64,16 @@ pub(crate) struct Role {
 }
 
 impl Role {
-    pub(crate) fn new(node: Node, config: Config, configured: Configured) -> Arc<Role> {
+    pub(crate) fn new(
+        node: Node,
+        config: Config,
+        configured: Configured,
+        saga_targets: SagaTargets,
+    ) -> Arc<Role> {
         Arc::new(Role {
             node,
             config,
+            saga_client: Arc::new(HttpCaller::new(saga_targets)),
             configured: RwLock::new(configured),
             serving: watch::Sender::new(Serving::Nobody),
             following: RwLock::default(),

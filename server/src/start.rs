@@ -1,6 +1,7 @@
 //! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
 
 use crate::access::Pauses;
+use crate::caller::SagaTargets;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
@@ -70,6 +71,7 @@ impl Server {
         let threads = Arc::new(NetworkThreads::start().map_err(failed)?);
         // Rules and ports first: a wrong line or a busy port must not cost a replay.
         reload::rules(read).map_err(failed)?;
+        let saga_targets = SagaTargets::load(read).map_err(failed)?;
         let sql = bind(&threads, "SQL", read.sql_addr).await?;
         let web = bind(&threads, "HTTP", read.http_addr).await?;
         let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;
@@ -81,7 +83,7 @@ impl Server {
         let node = Node::open(&config, shares.engine, ports).await.map_err(StartError)?;
         let shared = Arc::new(Shared {
             welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
-            role: Role::new(node, config.clone(), reload::shown(&config)),
+            role: Role::new(node, config.clone(), reload::shown(&config), saga_targets),
             pauses: Pauses::default(),
             gate: Gate::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),

@@ -20,6 +20,7 @@ mod priority;
 mod process;
 mod reference;
 mod restore;
+mod saga_calls;
 mod sagas;
 mod schema_change;
 mod secure;

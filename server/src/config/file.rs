@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 30] = [
+const KEYS: [(&str, IsSet); 32] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -24,6 +24,8 @@ const KEYS: [(&str, IsSet); 30] = [
     ("btree-gc-ttl", |o| o.btree_gc_ttl.is_some()),
     ("range-size", |o| o.range_size.is_some()),
     ("saga-urls", |o| o.saga_urls.is_some()),
+    ("saga-tls-ca", |o| o.saga_tls_ca.is_some()),
+    ("saga-headers-file", |o| o.saga_headers_file.is_some()),
     ("max-connections", |o| o.max_connections.is_some()),
     ("superuser-reserved-connections", |o| o.superuser_reserved_connections.is_some()),
     ("authentication-timeout", |o| o.authentication_timeout.is_some()),
@@ -105,7 +107,7 @@ impl ConfigFile<'_> {
         first_word.and_then(known).or_else(enclosing).map(|(key, _)| key)
     }
 
-    fn line_at(&self, offset: usize) -> usize {
+    pub(super) fn line_at(&self, offset: usize) -> usize {
         1 + self.text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
     }
 

@@ -227,8 +227,7 @@ impl Demo {
 /// The demo's options for one of so many nodes, which share its memory.
 fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     const LEAST_MEMORY: u64 = 64 << 20;
-    let urls =
-        config.saga_urls.iter().map(|(name, url)| format!("{name}=http://{}{}", url.authority, url.path));
+    let urls = config.saga_urls.iter().map(|(name, url)| format!("{name}={url}"));
     let format =
         clap::ValueEnum::to_possible_value(&config.log_format).map(|value| value.get_name().to_owned());
     let texts = [
@@ -253,6 +252,8 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     let access = [
         ("--hba-file", &config.hba_file),
         ("--tls-client-ca", &config.tls_client_ca),
+        ("--saga-tls-ca", &config.saga_tls_ca),
+        ("--saga-headers-file", &config.saga_headers_file),
         ("--socket-dir", &config.socket_dir),
     ];
     let access = access.into_iter().filter_map(|(flag, path)| Some([flag.into(), path.as_ref()?.into()]));

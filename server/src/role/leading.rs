@@ -5,7 +5,6 @@ use super::Role;
 use super::resumption::Resumption;
 use super::view::sql_options;
 use crate::backups::LeaderBackups;
-use crate::caller::HttpCaller;
 use crate::config::Authentication;
 use crate::password;
 use crate::pgwire::MockVerifiers;
@@ -75,11 +74,7 @@ impl Leading {
             return Err(error);
         }
         leading.backups.service.start();
-        sql::saga_runner::start(
-            &leading.sql,
-            &leading.sessions,
-            Arc::new(HttpCaller::new(&config.saga_urls)),
-        );
+        sql::saga_runner::start(&leading.sql, &leading.sessions, role.saga_client.clone());
         if leader.has_network() {
             tokio::spawn(leading.resumption.clone().maintain(db, leading.lease.clone()));
         }
