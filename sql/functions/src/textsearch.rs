@@ -1,14 +1,15 @@
 //! Full text search: documents to tsvector, texts to tsquery, matching and ranking.
 //!
-//! - `document`: a text's words; `json`: the texts of a json value; `stem`: the English stemmer and its stop words.
+//! - `document`: a text's words; `json`: the texts of a json value; `stem`: stemmers and stop words.
 //! - `matching`: `@@`; `rank`: `ts_rank`; `cover`: `ts_rank_cd`; `headline`: `ts_headline`.
 //!
-//! The configurations `simple` and `english` are built.
+//! The configurations are `simple` and one per language in `stem`. `lexize` calls a dictionary directly.
 
 mod cover;
 mod document;
 mod headline;
 mod json;
+mod lexize;
 mod matching;
 mod rank;
 mod stem;
@@ -23,10 +24,10 @@ use sql_types::types::{Datum, TypeRef, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// How words become what is searched for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(super) enum Config {
     Simple,
-    English,
+    Snowball(&'static stem::Language),
 }
 
 impl Config {
@@ -36,10 +37,16 @@ impl Config {
             Some(Datum::Oid(oid)) => cx.io().to_text(Oid::REGCONFIG, &Datum::Oid(*oid)).unwrap_or_default(),
             _ => cx.caller.setting("default_text_search_config").map(|v| v.to_string()).unwrap_or_default(),
         };
-        match name.strip_prefix("pg_catalog.").unwrap_or(&name) {
-            "simple" => Ok(Config::Simple),
-            "english" => Ok(Config::English),
-            other => Err(SqlError::not_built(format!("text search configuration \"{other}\""))),
+        let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
+        Config::named(name)
+            .ok_or_else(|| SqlError::not_built(format!("text search configuration \"{name}\"")))
+    }
+
+    fn named(name: &str) -> Option<Config> {
+        if name == "simple" {
+            Some(Config::Simple)
+        } else {
+            stem::Language::named(name).map(Config::Snowball)
         }
     }
 
@@ -47,7 +54,7 @@ impl Config {
     fn lexeme(self, token: &document::Token<'_>) -> Option<String> {
         let lower = token.text.to_ascii_lowercase();
         match (self, token.class.is_word()) {
-            (Config::English, true) => stem::english(&lower),
+            (Config::Snowball(language), true) => language.for_word(&lower).stem(&lower),
             _ => Some(lower),
         }
     }
@@ -398,6 +405,7 @@ pub(crate) const TABLE: Table = &[
         let name = cx.caller.setting("default_text_search_config").map(|v| v.to_string());
         cx.io().input(TypeRef::of(Oid::REGCONFIG), &name.unwrap_or_default())
     }),
+    ("ts_lexize", |_, args| lexize::lexize(&args[0], &args[1])),
     ("ts_match_vq", |_, args| matches(&args[0], &args[1])),
     ("ts_match_qv", |_, args| matches(&args[1], &args[0])),
     ("ts_match_tq", text_matches),
@@ -467,7 +475,7 @@ mod tests {
     fn reads_documents_as_postgres() {
         for (config, text, answer) in [
             (
-                Config::English,
+                Config::named("english").unwrap(),
                 "The quick brown foxes jumped over the lazy dogs; e-mail me at joe.doe@example.com",
                 "'brown':3 'dog':9 'e':11 'e-mail':10 'fox':4 'joe.doe@example.com':15 'jump':5 'lazi':8 'mail':12 'quick':2",
             ),
@@ -475,7 +483,8 @@ mod tests {
         ] {
             assert_eq!(vector_of(config, text).to_string(), answer);
         }
-        let phrase = joined(Config::English, "the fat a cats", false, 0, true).unwrap().unwrap();
+        let phrase =
+            joined(Config::named("english").unwrap(), "the fat a cats", false, 0, true).unwrap().unwrap();
         assert_eq!(phrase.to_string(), "'fat' <2> 'cat'");
         assert!(parse("fat &", &mut as_written).is_err());
     }

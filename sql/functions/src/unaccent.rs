@@ -10,7 +10,7 @@ use sql_types::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 
 /// The extension's dictionary in `pg_ts_dict`.
-const DICTIONARY: Oid = Oid(15_803);
+pub(super) const DICTIONARY: Oid = Oid(15_803);
 
 static PLAIN: LazyLock<FxHashMap<char, &'static str>> = LazyLock::new(|| {
     let lines = include_str!("unaccent.tsv").lines().filter_map(|line| line.split_once('\t'));
