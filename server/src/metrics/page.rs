@@ -1,17 +1,72 @@
-//! Prometheus' text format, version 0.0.4: the one that its server, `promtool` and other collectors all read alike.
+//! One scrape: the layers' counters are read into a `prometheus-client` registry, which encodes them in the Prometheus
+//! text format 0.0.4.
 
-use std::fmt::{Display, Write};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet, prometheus_text};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::registry::Registry;
+use std::fmt;
 use std::time::Duration;
 
-pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) use prometheus_text::CONTENT_TYPE;
+
+/// The library writes bucket bounds below 0.0001 with an exponent. Prometheus 2 compares `le` as text, so the released
+/// series need their decimal spelling.
+const DECIMAL_BOUNDS: [(&str, &str); 2] =
+    [(r#"{le="2.5e-05"}"#, r#"{le="0.000025"}"#), (r#"{le="5e-05"}"#, r#"{le="0.00005"}"#)];
+
+type Labels = Vec<(&'static str, String)>;
+
+#[derive(Debug)]
+enum Sample {
+    Gauge(f64),
+    Counter(u64),
+    Seconds(f64),
+    Histogram { sum: f64, count: u64, buckets: Vec<(f64, u64)> },
+}
+
+impl Sample {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
+        match self {
+            // Scripts compare whole numbers as text: `1`, not `1.0`.
+            Sample::Gauge(value) if *value == (*value as i64) as f64 => {
+                encoder.encode_gauge(&(*value as i64))
+            }
+            Sample::Gauge(value) => encoder.encode_gauge(value),
+            Sample::Counter(value) => encoder.encode_counter::<NoLabelSet, _, f64>(value, None),
+            Sample::Seconds(value) => encoder.encode_counter::<NoLabelSet, _, f64>(value, None),
+            Sample::Histogram { sum, count, buckets } => {
+                encoder.encode_histogram::<NoLabelSet>(*sum, *count, buckets, None)
+            }
+        }
+    }
+}
+
+/// A metric is described even while it has no samples, because the reference page is generated from a scrape.
+#[derive(Debug)]
+struct Metric {
+    name: String,
+    help: String,
+    kind: MetricType,
+    samples: Vec<(Labels, Sample)>,
+}
+
+impl Collector for Metric {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let mut encoder = encoder.encode_descriptor(&self.name, &self.help, None, self.kind)?;
+        self.samples.iter().try_for_each(|(labels, sample)| sample.encode(encoder.encode_family(labels)?))
+    }
+}
 
 /// Names and help texts are the program's own; values of labels may be anybody's.
 #[derive(Default)]
-pub(super) struct Page(String);
+pub(super) struct Page(Registry);
 
 impl Page {
     pub(super) fn text(self) -> String {
-        self.0
+        let mut text = String::new();
+        prometheus_text::encode(&mut text, &self.0).expect("writing to a String cannot fail");
+        DECIMAL_BOUNDS.iter().fold(text, |text, (exponent, decimal)| text.replace(exponent, decimal))
     }
 
     pub(super) fn gauge(&mut self, name: &str, help: &str, value: f64) {
@@ -20,8 +75,7 @@ impl Page {
 
     /// Without a value the metric is described and has no sample.
     pub(super) fn known_gauge(&mut self, name: &str, help: &str, value: Option<f64>) {
-        self.describe(name, "gauge", help);
-        value.into_iter().for_each(|value| self.sample(name, None, value));
+        self.register(name, help, MetricType::Gauge, value.map(|value| (vec![], Sample::Gauge(value))));
     }
 
     /// One sample for each value of `label`.
@@ -29,34 +83,33 @@ impl Page {
         &mut self,
         name: &str,
         help: &str,
-        label: &str,
+        label: &'static str,
         values: impl IntoIterator<Item = (L, f64)>,
     ) {
-        self.describe(name, "gauge", help);
-        values.into_iter().for_each(|(of, value)| self.sample(name, Some((label, of.as_ref())), value));
+        let sample = |(of, value): (L, _)| (vec![(label, of.as_ref().to_owned())], Sample::Gauge(value));
+        self.register(name, help, MetricType::Gauge, values.into_iter().map(sample));
     }
 
     /// The page shows the name of a counter with `_total` behind it.
     pub(super) fn counter(&mut self, name: &str, help: &str, value: u64) {
-        let name = self.describe_counter(name, help);
-        self.sample(&name, None, value);
+        self.register(name, help, MetricType::Counter, [(vec![], Sample::Counter(value))]);
     }
 
     pub(super) fn counters<L: AsRef<str>>(
         &mut self,
         name: &str,
         help: &str,
-        label: &str,
+        label: &'static str,
         values: impl IntoIterator<Item = (L, u64)>,
     ) {
-        let name = self.describe_counter(name, help);
-        values.into_iter().for_each(|(of, value)| self.sample(&name, Some((label, of.as_ref())), value));
+        let sample = |(of, value): (L, _)| (vec![(label, of.as_ref().to_owned())], Sample::Counter(value));
+        self.register(name, help, MetricType::Counter, values.into_iter().map(sample));
     }
 
     /// A counter of time.
     pub(super) fn seconds(&mut self, name: &str, help: &str, nanos: u64) {
-        let name = self.describe_counter(name, help);
-        self.sample(&name, None, Duration::from_nanos(nanos).as_secs_f64());
+        let sample = Sample::Seconds(Duration::from_nanos(nanos).as_secs_f64());
+        self.register(name, help, MetricType::Counter, [(vec![], sample)]);
     }
 
     /// `counts` has each time once, in the first bucket whose bound it does not exceed; what follows the last bound's count took
@@ -69,38 +122,21 @@ impl Page {
         counts: &[u64],
         sum: Duration,
     ) {
-        self.describe(name, "histogram", help);
-        let (bucket, all) = (format!("{name}_bucket"), counts.iter().sum::<u64>());
-        let mut up_to_here = 0;
-        for (bound, count) in bounds.iter().zip(counts) {
-            up_to_here += count;
-            self.sample(&bucket, Some(("le", &bound.as_secs_f64().to_string())), up_to_here);
-        }
-        self.sample(&bucket, Some(("le", "+Inf")), all);
-        self.sample(&format!("{name}_sum"), None, sum.as_secs_f64());
-        self.sample(&format!("{name}_count"), None, all);
+        let buckets = bounds.iter().map(Duration::as_secs_f64).zip(counts.iter().copied()).collect();
+        let sample = Sample::Histogram { sum: sum.as_secs_f64(), count: counts.iter().sum(), buckets };
+        self.register(name, help, MetricType::Histogram, [(vec![], sample)]);
     }
 
-    fn describe_counter(&mut self, name: &str, help: &str) -> String {
-        let name = format!("{name}_total");
-        self.describe(&name, "counter", help);
-        name
+    fn register(
+        &mut self,
+        name: &str,
+        help: &str,
+        kind: MetricType,
+        samples: impl IntoIterator<Item = (Labels, Sample)>,
+    ) {
+        let (name, help, samples) = (name.to_owned(), help.to_owned(), samples.into_iter().collect());
+        self.0.register_collector(Box::new(Metric { name, help, kind, samples }));
     }
-
-    fn describe(&mut self, name: &str, kind: &str, help: &str) {
-        let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
-    }
-
-    fn sample(&mut self, name: &str, label: Option<(&str, &str)>, value: impl Display) {
-        let _ = match label {
-            Some((label, text)) => writeln!(self.0, "{name}{{{label}=\"{}\"}} {value}", escaped(text)),
-            None => writeln!(self.0, "{name} {value}"),
-        };
-    }
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
 }
 
 #[cfg(test)]

@@ -48,6 +48,9 @@ async fn commits_clients_and_files_are_counted() {
     ] {
         assert!(grown(&format!("{histogram}_count")) >= 20.0, "{after}");
         assert!(grown(&format!("{histogram}_sum")) > 0.0, "{after}");
+        for bound in cluster::latency::BOUNDS {
+            assert!(grown(&format!("{histogram}_bucket{{le=\"{}\"}}", bound.as_secs_f64())) >= 0.0);
+        }
     }
     assert_eq!(sample(&after, "phantomdb_connections"), 21.0);
     assert_eq!(sample(&after, "phantomdb_connections_limit"), 50.0);
