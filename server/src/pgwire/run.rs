@@ -125,7 +125,7 @@ pub(super) async fn lock_tables(
     let _watch = session.settings().live().client_connection_check_interval.map(watch).transpose()?;
     let _lock_waits = session.watch_lock_waits(&prepared);
     let limit = deadline.map(|deadline| Limit { deadline, session: session.handle().clone(), place: *place });
-    Ok(within(limit, session.lock_analysed(prepared).as_mut()).await)
+    Ok(within(limit, pin!(session.lock_analysed(prepared))).await)
 }
 
 /// Runs a portal, emptying the output whenever it is full, until it is done or suspended.
