@@ -84,7 +84,10 @@ impl Language {
             Algorithm::English => word.is_ascii(),
             _ => word.len() <= MAX_STEMMED_BYTES,
         };
-        let stem = is_stemmed.then(|| Stemmer::create(self.algorithm).stem(word));
+        // The Greek stemmer of rust-stemmers 1.2 slices out of bounds on a few words. Such a word stays unstemmed, in
+        // documents and queries alike, so that it can still be stored and found.
+        let stemmer = Stemmer::create(self.algorithm);
+        let stem = if is_stemmed { std::panic::catch_unwind(|| stemmer.stem(word)).ok() } else { None };
         Some(stem.filter(|stem| !stem.is_empty()).map_or_else(|| word.to_owned(), Into::into))
     }
 
