@@ -1,0 +1,48 @@
+# Runs the programs of docs/connect.md with the packages that clients/run.sh installs.
+cache=${PHANTOMDB_CLIENTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb/clients}
+"$ROOT/clients/run.sh" install-python install-node
+PATH=$cache/venv/bin:$PATH
+make demo
+
+# Runs a program, which must commit exactly once and use all five calls of the page's failing triggers.
+commits=0
+retries() {
+    "$@"
+    commits=$((commits + 1))
+    psql "$DATABASE_URL" -Atc 'SELECT n, last_value FROM counter, calls' | diff - <(echo "$commits|$((commits * 5))")
+}
+
+run_python() {
+    if [ "${2:-}" = django ]; then retries python3 manage.py shell < "$1"; else retries python3 "$1"; fi
+}
+
+run_js() {
+    if [ "${2:-}" = prisma ]; then
+        "$ROOT/clients/run.sh" install-prisma
+        (cd "$cache/prisma" && CHECKPOINT_DISABLE=1 node_modules/.bin/prisma generate)
+    fi
+    ln -sfn "$cache/${2:-node}/node_modules" node_modules
+    cp "$1" example.mjs
+    retries node example.mjs
+}
+
+run_go() {
+    mkdir -p go
+    cp "$ROOT"/clients/go/go.{mod,sum} go
+    cp "$1" go/main.go
+    retries go -C go run -mod=mod .
+}
+
+run_java() {
+    "$ROOT/clients/run.sh" install-hibernate
+    cp "$1" Example.java
+    retries java -cp "$cache/hibernate/*" Example.java
+}
+
+# The program gets its own name, so that it does not replace the one of clients/ in the shared target directory.
+run_rust() {
+    mkdir -p "$2/src/bin"
+    cp "$ROOT/clients/$2"/Cargo.{toml,lock} "$2"
+    cp "$1" "$2/src/bin/manual.rs"
+    retries env CARGO_TARGET_DIR="$cache/$2" cargo run -q --manifest-path "$2/Cargo.toml"
+}
