@@ -2,6 +2,7 @@
 
 import argparse
 import os
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -90,6 +91,8 @@ def main() -> int:
             parser.error(f"{binary} is not a file")
     env = environment(args.binary, older)
     timeout = ALL_DRIVERS_TIMEOUT if args.all_drivers else TIMEOUT
+    for stop in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(stop, lambda *_: examples.interrupt())
     with ThreadPoolExecutor() as pool:
         results = {
             name: pool.submit(links.check)
