@@ -3,7 +3,7 @@
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use tokio::time::Instant;
 
 /// Why a statement has to stop.
@@ -21,7 +21,20 @@ pub enum CancelReason {
 /// Set from outside (CancelRequest, timeouts, shutdown), asked between rows. Between statements, while the session
 /// waits for its client, there is nothing to cancel: a request that comes then must not meet the next statement.
 #[derive(Clone, Debug, Default)]
-pub struct CancelToken(Arc<Cancel>);
+pub struct CancelToken(Arc<Cancel>, Option<QueryEnded>);
+
+/// Whether the query that a token was made for has ended. The session forgets a cancel when its statement returns, perhaps
+/// before a thread of the query has seen it; this flag stays set.
+type QueryEnded = Arc<AtomicBool>;
+
+/// Stops the threads of a query when it is dropped.
+pub(crate) struct QueryGuard(QueryEnded);
+
+impl Drop for QueryGuard {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
 
 #[derive(Debug, Default)]
 struct Cancel {
@@ -49,6 +62,12 @@ const RUNS: u8 = 0;
 const RESTS: u8 = u8::MAX;
 
 impl CancelToken {
+    /// A token that is cancelled with this one, and for good when the guard is dropped.
+    pub(crate) fn for_query(&self) -> (CancelToken, QueryGuard) {
+        let ended = QueryEnded::default();
+        (CancelToken(self.0.clone(), Some(ended.clone())), QueryGuard(ended))
+    }
+
     /// Cancels what runs, if anything does. The end of the session reaches it in any case.
     pub fn cancel(&self, reason: CancelReason) {
         match reason {
@@ -95,6 +114,9 @@ impl CancelToken {
 
     /// 57014, 57P01 or 08006 when cancelled, unless that is held off.
     pub fn check(&self) -> Result<()> {
+        if self.1.as_ref().is_some_and(|ended| ended.load(Ordering::Relaxed)) {
+            return Err(SqlError::new(SqlState::QUERY_CANCELED, "the query has ended"));
+        }
         match self.0.reason.load(Ordering::Relaxed) {
             RUNS | RESTS => Ok(()),
             _ if self.is_held_off() => Ok(()),
@@ -107,5 +129,24 @@ impl CancelToken {
             5 => Err(SqlError::new(SqlState::CONNECTION_FAILURE, "connection to client lost")),
             _ => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_stays_cancelled_when_its_session_continues() {
+        let session = CancelToken::default();
+        let (query, guard) = session.for_query();
+        assert!(query.check().is_ok());
+        session.cancel(CancelReason::StatementTimeout);
+        assert!(query.check().is_err());
+        drop(guard);
+        session.rest();
+        session.begin();
+        assert!(session.check().is_ok());
+        assert!(query.check().is_err());
     }
 }

@@ -66,7 +66,7 @@ pub async fn explain(
             .filter_map(|part| part.index)
             .for_each(|index| given.set(GivenSlot::With(index), vec![]));
     }
-    let (env, mut locks) = super::run::environment(plan, params, given, cx);
+    let (env, mut locks, _guard) = super::run::environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
     let (mut query, mut hides_rows) = (relational.query.clone(), false);

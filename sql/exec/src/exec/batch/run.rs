@@ -10,6 +10,7 @@ use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
+use crate::cancel::QueryGuard;
 use crate::exec::access::{ExecContext, Progress, RowSink, members};
 use crate::plan::{BatchPlan, Plan};
 use crate::resources::engine::Batches;
@@ -45,6 +46,7 @@ impl BatchState {
 
 struct Running {
     batches: Batches,
+    _guard: QueryGuard,
     demand: Arc<Demand>,
     /// What operators and functions of the query want of the transaction.
     requests: mpsc::UnboundedReceiver<Request>,
@@ -93,7 +95,7 @@ async fn open(
     given: GivenRows,
     cx: &mut ExecContext<'_>,
 ) -> Result<Running> {
-    let (env, mut requests) = environment(plan, params, given, cx);
+    let (env, mut requests, guard) = environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
     let mut query = relational.query.clone();
@@ -108,23 +110,33 @@ async fn open(
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client(demand.clone())?;
     let batches = planned.start(&env)?;
-    Ok(Running { batches, demand, requests, columns: lowered.columns, batch: None, at: 0, sent: 0 })
+    Ok(Running {
+        batches,
+        _guard: guard,
+        demand,
+        requests,
+        columns: lowered.columns,
+        batch: None,
+        at: 0,
+        sent: 0,
+    })
 }
 
-/// What a run of the plan shares, and the requests that will come from it.
+/// What a run of the plan shares, the requests that will come from it, and the guard that ends it.
 pub(super) fn environment(
     plan: &Plan,
     params: &[Datum],
     given: GivenRows,
     cx: &mut ExecContext<'_>,
-) -> (Arc<QueryEnv>, mpsc::UnboundedReceiver<Request>) {
+) -> (Arc<QueryEnv>, mpsc::UnboundedReceiver<Request>, QueryGuard) {
     let view = cx.txn.view(cx.node).pinned();
     let writable = cx.txn.options().access != Access::ReadOnly;
     let (session, requests) = SessionRequests::new(cx.node.clone(), writable);
     session.holds_locks.store(cx.txn.holds_locks(), Ordering::Relaxed);
     let (info, catalog) = (cx.info.clone(), plan.catalog.clone());
-    let env = QueryEnv::new(info, catalog, view, cx.cancel.clone(), session, given, params.into());
-    (env, requests)
+    let (cancel, guard) = cx.cancel.for_query();
+    let env = QueryEnv::new(info, catalog, view, cancel, session, given, params.into());
+    (env, requests, guard)
 }
 
 impl Running {
