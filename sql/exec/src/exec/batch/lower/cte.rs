@@ -47,7 +47,7 @@ impl Lowerer {
     }
 
     /// Whether a query may read a recursive CTE that is defined outside of it.
-    fn reads_recursive(&self, body: &Query) -> bool {
+    pub(super) fn reads_recursive(&self, body: &Query) -> bool {
         let is_recursive = |cte: &Cte| {
             matches!(cte, Cte::Recursive(..) | Cte::Shared(.., Properties { may_be_endless: true, .. }))
         };

@@ -19,7 +19,7 @@ use crate::ir::{
 use crate::plan::order::key_class;
 use crate::registry::Registry;
 use crate::resources::error::from_df;
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, Extension, LogicalPlan, LogicalPlanBuilder};
@@ -95,6 +95,12 @@ impl Lowerer {
     ) -> Result<(Arc<SubPlan>, Vec<OuterColumn>, Vec<Expr>)> {
         let Subquery { kind, mut query, .. } = subquery;
         let outer = self.outer_columns(&mut query, scope)?;
+        // Without a limit a filter waits for a full batch, which an endless recursion may never fill.
+        if matches!(kind, SubqueryKind::Exists)
+            && (query.ctes.iter().any(|cte| cte.recursive) || self.reads_recursive(&query))
+        {
+            query.limit.get_or_insert_with(|| Expr::constant(Datum::Int8(1), TypeRef::of(Oid::INT8)));
+        }
         let (lowered, env) = self.nested(&query, matches!(kind, SubqueryKind::Array))?;
         let mut compared = vec![];
         let kind = match kind {
