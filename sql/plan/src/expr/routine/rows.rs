@@ -173,7 +173,7 @@ impl Machine {
         let answer = &env.routine.signature.answer;
         let value = |slot: &usize| self.frame.values[*slot].clone();
         match (&answer.variables[..], &answer.typed.row) {
-            ([], _) if answer.gives == Gives::Void => Datum::text(""),
+            ([], _) if answer.gives == Gives::Void && !env.routine.signature.is_sql => Datum::text(""),
             ([only], _) => value(only),
             (several @ [_, ..], Some(shape)) => shape.row(several.iter().map(value)),
             _ => Datum::Null,

@@ -16,6 +16,8 @@ pub struct Signature {
     /// `None`: a DO.
     pub function: Option<Oid>,
     pub(super) strict: bool,
+    /// It is written in SQL, where the result of a void function is null.
+    pub(super) is_sql: bool,
     /// Each of its statements has a snapshot of its own, and may change something.
     pub is_volatile: bool,
     /// It gives one value, and runs in its caller's picture of the session.
@@ -77,6 +79,7 @@ impl Signature {
         Ok(Signature {
             function: Some(function.oid),
             strict: function.strict,
+            is_sql: matches!(function.language, FunctionLanguage::Sql),
             is_volatile: function.volatility == 'v',
             may_run_in_place: !function.returns_set && !function.has_own_session(),
             variables,
@@ -101,6 +104,7 @@ impl Signature {
         let signature = Signature {
             function: None,
             strict: false,
+            is_sql: false,
             is_volatile: true,
             may_run_in_place: false,
             variables: undeclared(&program),
