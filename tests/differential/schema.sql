@@ -42,6 +42,9 @@ CREATE TABLE child (id int PRIMARY KEY, up int REFERENCES parent ON DELETE CASCA
 CREATE TABLE leaf (id int PRIMARY KEY, up int DEFAULT 1 REFERENCES child ON DELETE SET NULL ON UPDATE SET DEFAULT, v int);
 CREATE TABLE pin (id int PRIMARY KEY, up int REFERENCES parent, v int);
 CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree ON DELETE CASCADE ON UPDATE CASCADE, v int);
+CREATE INDEX ON child (up, id);
+CREATE INDEX ON leaf (up, id);
+CREATE INDEX ON tree (up, id);
 INSERT INTO parent SELECT g, g, g FROM generate_series(1, 5) g;
 INSERT INTO child SELECT g, (g + 1) / 2, g FROM generate_series(1, 5) g;
 INSERT INTO leaf SELECT g, (g + 2) / 2, g FROM generate_series(1, 4) g;
