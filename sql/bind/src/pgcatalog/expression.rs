@@ -71,6 +71,14 @@ pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
     }
 }
 
+/// The expressions of an index or a partition key, null for none. They are a JSON array: each has its own bindings.
+pub(super) fn node_list(texts: &[&str]) -> Datum {
+    match texts {
+        [] => Datum::Null,
+        _ => node_tree(Kind::Expression, &serde_json::Value::from(texts).to_string()),
+    }
+}
+
 /// Binds a stored expression of a table.
 pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text: &str) -> Result<Expr> {
     let want = match kind {

@@ -1,7 +1,7 @@
 //! `pg_index`, and the operator classes that indexes use.
 
 use super::CatalogCx;
-use super::expression::{Kind, node_tree};
+use super::expression::{Kind, node_list, node_tree};
 use crate::bind::Names;
 use crate::catalog::builtin::value::{count, flag, int2vector, oid, oidvector};
 use crate::catalog::builtin::{self, Row};
@@ -186,10 +186,7 @@ fn row(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescript
             index.columns.iter().map(|c| class_of(catalog, index.method, c, table).unwrap_or(Oid::NONE)),
         ),
         int2vector(index.columns.iter().map(option)),
-        match &exprs[..] {
-            [] => Datum::Null,
-            exprs => node_tree(Kind::Expression, &exprs.join(", ")),
-        },
+        node_list(&exprs),
         index.predicate.as_ref().map_or(Datum::Null, |text| node_tree(Kind::Condition, text)),
     ]
 }

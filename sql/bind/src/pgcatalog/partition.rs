@@ -6,7 +6,7 @@ mod condition;
 pub use condition::condition_text;
 
 use super::constraint::tables;
-use super::expression::{self, Kind, Style, is_bare, node_tree};
+use super::expression::{self, Kind, Style, is_bare};
 use super::index::class_name;
 use super::{CatalogCx, class_of};
 use crate::bind::Names;
@@ -52,10 +52,7 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
             ("partattrs", int2vector(key.columns.iter().map(|part| part.column))),
             ("partclass", oidvector(key.columns.iter().map(class))),
             ("partcollation", oidvector(key.columns.iter().map(collation))),
-            (
-                "partexprs",
-                if texts.is_empty() { Datum::Null } else { node_tree(Kind::Expression, &texts.join(", ")) },
-            ),
+            ("partexprs", expression::node_list(&texts)),
         ];
         rows.push(named(view, &known));
     }

@@ -74,7 +74,10 @@ fn expr(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     };
     let found = cx.catalog.get(oid(args, 1)?).and_then(|relation| relation.as_table());
     let Some(table) = found else { return Ok(Datum::Null) };
-    Ok(Datum::text(expression::shown(&cx.names(), &table, kind, stored, style(args, 2))))
+    // `expression::node_list` writes a JSON array, which no SQL expression is.
+    let list: Vec<String> = serde_json::from_str(stored).unwrap_or_else(|_| vec![stored.to_owned()]);
+    let shown = list.iter().map(|text| expression::shown(&cx.names(), &table, kind, text, style(args, 2)));
+    Ok(Datum::text(shown.collect::<Vec<_>>().join(", ")))
 }
 
 /// `pg_get_constraintdef(oid [, pretty])`; null for an unknown constraint.
