@@ -266,8 +266,8 @@ impl std::fmt::Display for Latencies {
             let at = (self.0.len() as f64 * share) as usize;
             self.0.get(at).or(self.0.last()).map_or(0.0, |latency| latency.as_secs_f64() * 1000.0)
         };
-        let (count, half, max, all) = (self.0.len(), at(0.5), at(0.99), at(1.0));
-        write!(f, "{count} writes, median {half:.2} ms, p99 {max:.2} ms, slowest {all:.1} ms")
+        let (count, median, p99, slowest) = (self.0.len(), at(0.5), at(0.99), at(1.0));
+        write!(f, "{count} writes, median {median:.2} ms, p99 {p99:.2} ms, slowest {slowest:.1} ms")
     }
 }
 
