@@ -31,7 +31,8 @@ command -v psql >/dev/null 2>&1 || missing="$missing postgresql-client"
 if wants lint || wants clients || wants deploy || wants backups; then
     python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
 fi
-if wants deploy; then
+if wants clients || wants deploy; then
+    command -v curl >/dev/null 2>&1 || missing="$missing curl"
     command -v openssl >/dev/null 2>&1 || missing="$missing openssl"
 fi
 if wants clients; then
