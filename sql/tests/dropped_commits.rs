@@ -87,8 +87,7 @@ async fn statistics_are_known_to_the_planner_as_soon_as_they_are_kept() {
     let node = start(SimVfs::new(1)).await;
     for wakes in 1.. {
         let table = &TableDescriptor { oid: Oid(FIRST + wakes), ..Default::default() };
-        let mut statistics = TableStatistics::default();
-        statistics.rows = 7.0;
+        let statistics = TableStatistics { rows: 7.0, ..Default::default() };
         let done = drop_after(wakes, node.statistics.put(&node.db, table, statistics)).await;
         comes("ANALYZE", || node.statistics.of(table).is_some()).await;
         if done.is_some() {

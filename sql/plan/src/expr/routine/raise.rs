@@ -42,7 +42,7 @@ pub fn extra_check(session: &SessionInfo, check: &str) -> Option<&'static str> {
     let settings = [("plpgsql.extra_errors", "extra_errors"), ("plpgsql.extra_warnings", "extra_warnings")];
     settings
         .into_iter()
-        .find(|(setting, _)| session.settings.get(*setting).is_some_and(asks))
+        .find(|(setting, _)| session.settings.get(setting).is_some_and(asks))
         .map(|(_, name)| name)
 }
 
